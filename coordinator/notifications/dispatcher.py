@@ -37,7 +37,8 @@ from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies
 from quorumseal.replay.log_state import LogState, get_ceremony_state
-from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
+from quorumseal.replay.vetoes import vetoes_among
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
@@ -129,6 +130,7 @@ class ChannelDispatcher:
         with self._context.log() as (state, history):
             logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
             ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
+            ceremonies += _find_vetoed(history, cursor.position, cursor.position + len(entries))
             new = [*scans_since(cursor.position, state, history)] if entries else []
             affected, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
         if entries:
@@ -282,6 +284,13 @@ class ChannelDispatcher:
 
     def _save(self, name: str, data: bytes) -> None:
         self._context.put_value(SERVICE, f"{self._name} {name}", data)
+
+
+def _find_vetoed(history: LogHistory, start: int, end: int) -> Iterator[CeremonyState]:
+    """Yield the requests for the versions that a range of entries vetoes. A ``Veto`` names no request."""
+    stops = find_backward(history, index_keys.STOPS, after=start - 1, before=end)
+    for product, version in sorted({(veto.product, veto.version) for veto in vetoes_among(stops)}):
+        yield from ceremonies_of(history, product, version)
 
 
 def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:

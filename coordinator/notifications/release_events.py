@@ -9,7 +9,12 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from coordinator.notifications.request_events import RequestEvents, count_warnings, describe_approvals
+from coordinator.notifications.request_events import (
+    VETO_REASON_HINT,
+    RequestEvents,
+    count_warnings,
+    describe_approvals,
+)
 from quorumseal.channels.notification import AUDIT, Notification, everybody, half_time, latest_round
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
@@ -18,6 +23,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.vetoes import omitted_vetoes
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import GoAhead, Unreadable
@@ -85,6 +91,9 @@ class ReleaseEvents:
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
         elif verdict.state is ReleaseState.APPROVED:
             yield from self._draw_approved()
+
+        if record.late_vetoers:
+            yield self._late_veto_notice()
         for request in record.requests:
             yield from RequestEvents(record, request, self._ceremonies, self._state).draw()
         yield from self._draw_reports_due()
@@ -106,6 +115,19 @@ class ReleaseEvents:
             command=f"quorumseal show {self._ceremony.release}",
         )
 
+    def _late_veto_notice(self) -> Notification:
+        """Tell everyone that a vetoed release still verifies, because suspending it takes a quorum."""
+        first_veto = omitted_vetoes(self._ceremony.request, self._history)[0]
+        notice = self._status_notice(
+            "vetoed",
+            f"Vetoed after its approval: {self._name}",
+            VETO_REASON_HINT,
+            "Only a hold or a revocation stops the release from verifying.",
+            at=first_veto.at,
+        )
+        command = f"quorumseal hold {self._ceremony.release} --reason TEXT"
+        return replace(notice, to=everybody(self._state), command=command)
+
     def _stopped_notice(self) -> Notification:
         verdict, since = self._record.verdict, self._find_stop_time()
         stale = stale_signatures_text(self._record, self._state.policy)
@@ -114,7 +136,8 @@ class ReleaseEvents:
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
         if verdict.validity is Validity.REVOKED_KEY:
-            return replace(notice, to=notice.to | {AUDIT}, command="quorumseal request --reapprove")
+            command = notice.command if self._main.vetoed_by else "quorumseal request --reapprove"
+            return replace(notice, to=notice.to | {AUDIT}, command=command)
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
@@ -153,7 +176,8 @@ class ReleaseEvents:
         committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
         holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)
         freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
-        if until := record.verdict.ratify_by:
+        until = record.verdict.ratify_by
+        if until and not record.late_vetoers:
             at = latest_round(since, until, at=record.as_of)
             notice = self._status_notice(
                 "provisional",
@@ -170,7 +194,7 @@ class ReleaseEvents:
             subject = f"The hold on {self._name} has ended"
             notice = self._status_notice("hold-ended", subject, at=freed, line=f"{self._name} is valid again")
             yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
-        elif not is_in_doubt:
+        elif not is_in_doubt and not record.late_vetoers:
             subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
             details = (*describe_approvals(main), *map(delivery_line, record.deliveries))
             notice = self._status_notice(APPROVED, subject, *details, at=since + MIN_APPROVED_TIME)

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.channels.notification import Notification, everybody, half_time, latest_round
+from quorumseal.channels.notification import Notification, everybody, half_time, latest_round, members
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
@@ -38,6 +38,8 @@ from quorumseal.terminal.summary_line import (
 )
 from quorumseal.terminal.times import time_text
 
+VETO_REASON_HINT: Final = "The reason for the veto is in the release's timeline."
+"""Stands in for the reason itself, which is text from a signer."""
 _REQUESTER_INVITATION_DELAY: Final = timedelta(minutes=1)
 """Delays the requester's own invitation, because ``request`` usually submits their approval moments later."""
 _INVITATION_SUBJECTS: Final = {
@@ -88,6 +90,28 @@ class RequestEvents:
             is_announced_with_regular = self._regular and _have_failed_together(request, self._regular)
             if not is_announced_with_regular:
                 yield self._ended_notice(self._ceremony.ended_at)
+        elif self._ceremony.is_committed and request.overrides and not self._record.is_stopped:
+            yield self._override_notice()
+
+    def _override_notice(self) -> Notification:
+        """Tell the vetoers that their version was approved, unless they approved it themselves."""
+        request = self._request
+        approvers = {approval.signer for approval in request.approvals}
+        vetoers = members(self._state).intersection(request.overrides)
+        release = f"The {request.noun} of {self._name}"
+        intro = f"{release} was approved after a veto by {names_text(request.overrides)}."
+        return Notification(
+            kind="overridden",
+            about=request.digest,
+            at=self._ceremony.chain[-1].entry.at,
+            to=vetoers - approvers,
+            subject=f"Approved after your veto: {self._name}",
+            paragraphs=(
+                "\n".join([intro, *describe_approvals(request)]),
+                "If the problem is not fixed, ask for a hold or a revocation.",
+            ),
+            command=f"quorumseal show {self._ceremony.release}",
+        )
 
     def _continues(self) -> bool:
         """Return whether an interrupted request was or can be resumed, which ``policy_events`` reports."""
@@ -129,6 +153,13 @@ class RequestEvents:
             intro = f"{self._requester()} asks you to approve or reject this emergency release{role} now."
         elif request.action is Action.RELEASE and (until := self._record.verdict.ratify_by):
             intro += f" The emergency approval is valid only until {time_text(until)}."
+
+        # After a veto, people are asked to review the request, and never to approve or ratify it.
+        subject = _INVITATION_SUBJECTS[request.kind]
+        if request.overrides and request.ratifies:
+            subject = _INVITATION_SUBJECTS["release"]
+        suggests_approval = request.kind in ("break-glass", "ratification") and not request.overrides
+
         return Notification(
             kind="decide",
             # Whoever was invited before the emergency was approved must now be asked to ratify it.
@@ -136,12 +167,12 @@ class RequestEvents:
             round=f"{round_at} {request.deadline}{self._link_round}",
             at=max(now, self._asked_at + _REQUESTER_INVITATION_DELAY) if name == request.requester else now,
             to=frozenset({name}),
-            subject=_INVITATION_SUBJECTS[request.kind].format(self._name) + count_warnings(request),
+            subject=subject.format(self._name) + count_warnings(request),
             paragraphs=(
-                "\n".join([intro, *describe_approvals(request)]),
+                "\n".join([intro, *_describe_vetoes(request), *describe_approvals(request)]),
                 f"The request {missing_text(request, Viewer())}.",
             ),
-            command=self._command("approve" if request.kind in ("break-glass", "ratification") else "review"),
+            command=self._command("approve" if suggests_approval else "review"),
             phone_links=self._phone_links([name]),
         )
 
@@ -184,7 +215,11 @@ class RequestEvents:
             at=self._record.as_of,
             to=to,
             subject=f"Break-glass: {self._name} {predicate}",
-            paragraphs=("\n".join([intro, *describe_approvals(request)]), *advice, *expiry),
+            paragraphs=(
+                "\n".join([intro, *_describe_vetoes(request), *describe_approvals(request)]),
+                *advice,
+                *expiry,
+            ),
             command=self._command("review"),
             phone_links=self._phone_links(to),
         )
@@ -213,13 +248,18 @@ class RequestEvents:
         is_main = request.digest == self._record.main_request
         reader = Viewer(name=request.requester if request.action is Action.RELEASE else None)
         advice = dict(commands_after_expiry(self._record, reader) if is_main else ())
+
+        text = f"{line} It was requested by {self._requester()}."
+        if request.vetoed_by:
+            text += f" {VETO_REASON_HINT}"
+
         return Notification(
             kind="ended",
             about=request.digest,
             at=at,
             to=everybody(self._state) if is_emergency else frozenset({request.requester}),
             subject=line.removesuffix(".").partition(". ")[0].partition(" because ")[0],
-            paragraphs=(f"{line} It was requested by {self._requester()}.", *advice),
+            paragraphs=(text, *advice),
             command=next(iter(advice.values()), f"quorumseal show {self._ceremony.release}"),
         )
 
@@ -263,6 +303,12 @@ def _have_failed_together(emergency: RequestRecord, regular: RequestRecord) -> b
         for request in (emergency, regular)
     )
     return emergency.ended_at == regular.ended_at and all(has_failed)
+
+
+def _describe_vetoes(request: RequestRecord) -> Iterator[str]:
+    """Yield a line that says whose vetoes the approval of a request would override, if there are any."""
+    if request.overrides:
+        yield f"This request follows a veto by {names_text(request.overrides)}. {VETO_REASON_HINT}"
 
 
 def count_warnings(request: RequestRecord) -> str:

@@ -46,6 +46,7 @@ def find_expired_request(
     is_reusable = (
         at < until
         and not is_lost
+        and not main.overrides
         and all(
             (not ceremony.has_rejection or has_link(ceremony.request))
             and ceremony.ceremony.request_key.id in usable

@@ -18,6 +18,7 @@ because the coordinator can name anyone as the requester of a CI job. ``LoggedVe
 Both notes are read even if the other notes are unreadable, so that all versions accept the same logs.
 """
 
+from collections.abc import Iterable
 from datetime import datetime
 
 from quorumseal.errors import require
@@ -32,6 +33,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.notes import DecisionNotes, Veto, decision_notes
 
 
@@ -82,6 +84,13 @@ def list_vetoes(history: LogHistory, product: str, version: str) -> list[LoggedV
     """Return the vetoes of a version, including those of only its emergencies, oldest first."""
     entries = _find_entries(history, Action.BREAK_GLASS, product, version)
     return [read_veto(stored, history) for stored in entries]
+
+
+def vetoes_among(stops: Iterable[StoredEntry]) -> list[Veto]:
+    """Return the ``Veto`` statements in some entries with the index key ``STOPS``."""
+    notes = (stored for stored in stops if stored.entry.type is EntryType.NOTE)
+    statements = (read_statement(_payload_of(stored)) for stored in notes)
+    return [statement for statement in statements if isinstance(statement, Veto)]
 
 
 def omitted_vetoes(request: Request, history: LogHistory) -> list[LoggedVeto]:
