@@ -251,6 +251,7 @@ func TestRequestsThatNeedMoreReviewCannotBeApproved(t *testing.T) {
 		"unknown note":    {func(r *request, _ *policy) { r.Notes = map[string]any{"embargo": true} }, "unknown notes"},
 		"unknown setting": {func(_ *request, p *policy) { p.Notes = map[string]any{"embargo": true} }, "unknown notes"},
 		"CI job":          {func(r *request, _ *policy) { r.Signer, r.OnBehalfOf = "ci", "alice" }, "machine"},
+		"veto":            {func(r *request, _ *policy) { r.Notes = map[string]any{"vetoes": []any{digest(nil)}} }, "vetoed"},
 		"lift":            {func(r *request, _ *policy) { r.Lifts = []string{digest(nil)} }, "lifts"},
 		"waiver":          {func(r *request, _ *policy) { r.Waivers = []string{"scan"} }, "waives"},
 		"image":           {func(r *request, _ *policy) { r.Artifacts[0].URI = "oci://registry.acme.example" }, "image"},

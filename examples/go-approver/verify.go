@@ -216,6 +216,8 @@ func (o *organization) approvable(r *openRequest, me signer, checks []string, no
 		return nil, errors.New("the request or the policy has unknown notes")
 	case r.OnBehalfOf != "": // This includes every CI job, whose key the coordinator has.
 		return nil, errors.New("a machine requested it")
+	case r.Notes["vetoes"] != nil: // This program does not read the log, so it cannot show who vetoed and why.
+		return nil, errors.New("its version was vetoed")
 	case len(r.Lifts) > 0 || len(r.Waivers) > 0:
 		return nil, errors.New("it lifts a revocation or waives a check")
 	case slices.ContainsFunc(r.Artifacts, func(a subject) bool { return a.URI != "" }):
