@@ -19,6 +19,7 @@ from quorumseal.kernel.statements import MAX_OPEN_TIME, Request
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request, load_ceremony
 from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.statements.attachments import Attachment
 
 MAX_STATEMENTS: Final = 6000
@@ -36,11 +37,19 @@ class DashboardScope(AuditScope):
         # An emergency is an exception on the day it ends, even if only a timeout or a new policy ends it.
         emergencies = index_keys.BREAK_GLASS_REQUESTS, Days(days.start - MAX_OPEN_TIME, days.end)
         searches = (index_keys.STATEMENTS, days), (index_keys.COMMITS, days), emergencies
-        names, self.is_complete = snapshot.find_names(searches, MAX_STATEMENTS)
+        names, has_all_requests = snapshot.find_names(searches, MAX_STATEMENTS)
+        vetoed, has_all_vetoes = snapshot.find_vetoed(days, MAX_STATEMENTS)
+        self.is_complete = has_all_requests and has_all_vetoes
+
+        names += vetoed
         names += ((request.product, request.version) for request in self._with_revoked_files())
         requests = (stored for name in {*names} for stored in self.store.find(index_keys.requests(*name)))
         labels = (index_keys.ceremony(stored.entry.ceremony or "") for stored in requests)
         entries = [stored for label in labels for stored in self.store.find(label) if stored.entry.ceremony]
+        for product, version in set(names):
+            vetoes = list_vetoes(self.store, product, version)
+            entries += [veto.stored for veto in vetoes if veto.stored.entry.type is EntryType.NOTE]
+
         for stored in sorted(
             [*entries, *self.store.find(index_keys.BLOCKS)], key=lambda stored: stored.position
         ):

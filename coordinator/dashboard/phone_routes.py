@@ -86,8 +86,8 @@ class LinkToken(JsonObject):
 def read_request(context: ServiceContext, page: str, request: str, name: str, body: bytes) -> Answer:
     """Return a request's signed documents and its status. The approval page can verify only the documents.
 
-    Links remain in mailboxes, so after a request ends, its link reveals only the reasons for rejections,
-    and for an emergency that is still open.
+    Links remain in mailboxes, so after a request ends, its link reveals only who vetoed it, and the reasons
+    for rejections and for an emergency that is still open.
     A link stops working when its passkey leaves the policy, which locks out former members and thieves. A
     block alone would not do that, because it ends when the key is revoked.
 
@@ -135,6 +135,7 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         "state": status,
         "until": format_timestamp(record.veto_deadline or record.deadline),
         "ratifies": record.ratifies,
+        "vetoed_by": list(record.vetoed_by),
         "missing": record.missing,
         "pending_approvers": [*record.pending_approvers],
         "has_threshold_key": is_for_threshold_key(ceremony.ceremony),

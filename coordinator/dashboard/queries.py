@@ -15,6 +15,7 @@ from quorumseal.replay.ceremony_state import ceremonies_of, request_in
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
+from quorumseal.replay.vetoes import vetoes_among
 from quorumseal.statements.policy_settings import products_of
 
 MAX_RELEASES: Final = 300
@@ -85,6 +86,14 @@ class LogSnapshot:
         requests = dict.fromkeys(stored.entry.ceremony or "" for stored in logged)
         names = [*dict.fromkeys(map(self._name_of, requests))]
         is_complete = len(names) <= MAX_RELEASES and max(map(len, found)) <= max_entries
+        return names[:MAX_RELEASES], is_complete
+
+    def find_vetoed(self, days: Days, max_entries: int) -> tuple[list[_Name], bool]:
+        """Return the newest versions that got a ``Veto`` in a period, and whether that is all."""
+        stops = self._within(index_keys.STOPS, days, max_entries + 1)
+        vetoes = vetoes_among(reversed(stops))
+        names = list(dict.fromkeys((veto.product, veto.version) for veto in vetoes))
+        is_complete = len(names) <= MAX_RELEASES and len(stops) <= max_entries
         return names[:MAX_RELEASES], is_complete
 
     def _name_of(self, request: str) -> _Name:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen, replace
+from quorumseal.frozen import Frozen
 from quorumseal.pages.release_list import badge_of, is_routine
 from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
@@ -15,8 +15,9 @@ from quorumseal.record.timeline import WITNESSED, TimelineEvent
 from quorumseal.replay.stops import witness_owner
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.record_screen import exceptions_of
-from quorumseal.terminal.summary_line import Viewer, next_commands, request_line, verdict_line
+from quorumseal.terminal.summary_line import Viewer, find_command, request_line, verdict_line
 
 MAX_EVENTS: Final = 100
 """Limits the timeline, so that a signer cannot make the page too large to display by adding events."""
@@ -82,7 +83,10 @@ class ReleaseView:
     def banners(self) -> Iterator[Banner]:
         """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""
         record, verdict = self.record, self.record.verdict
-        if verdict.break_glass or verdict.state not in _NORMAL_STATES:
+        if record.late_vetoers:
+            more = "Only a hold or a revocation stops it from verifying."
+            yield Banner(Severity.CRITICAL, verdict_line(record, Viewer())[1], more)
+        elif verdict.break_glass or verdict.state not in _NORMAL_STATES:
             is_provisional = verdict.break_glass and verdict.state is ReleaseState.APPROVED
             more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
             yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
@@ -92,6 +96,9 @@ class ReleaseView:
         for request in self.requests:
             if request.is_open and not request.action.releases:
                 yield Banner("stop", request_line(record, request, Viewer())[1])
+            if request.overrides:
+                vetoers = names_text(request.overrides)
+                yield Banner(Severity.WARNING, f"The {request.noun} was requested after a veto by {vetoers}.")
             yield from (Banner(Severity.WARNING, exception) for exception in exceptions_of(request))
 
     def advice(self) -> Iterator[SuggestedCommand]:
@@ -99,25 +106,29 @@ class ReleaseView:
 
         While an emergency is open, its steps replace those of the regular request that it escalates.
         """
+        if self.record.late_vetoers and not self.record.open_requests:
+            command = f"quorumseal hold {self.name} --reason TEXT"
+            yield SuggestedCommand(
+                who=self.record.late_vetoers, label="to suspend it:", command=command, decides=None
+            )
+
         hidden = {request.escalates for request in self.record.open_requests if request.escalates}
         for step in (step for step in reversed(self.record.next_steps) if step.request not in hidden):
             if step.action is PendingAction.WITNESS:
                 label, command = "to cosign the log as a witness:", f"quorumseal wait {self.name}"
                 yield SuggestedCommand(who=step.signers, label=label, command=command, decides=None)
                 continue
-            viewer = Viewer(name=step.signers[0]) if step.signers else None
-            commands = next_commands(self._with_only(step.action, step.request), viewer) if viewer else []
-            for label, command in commands[-1:]:
+            if not step.signers:
+                continue
+
+            if suggestion := find_command(step, self.record, Viewer(name=step.signers[0])):
+                label, command = suggestion
                 is_emergency = step.request and self.record.request(step.request).kind == "break-glass"
                 by_phone = PendingAction.VETO if is_emergency else PendingAction.DECIDE
                 decides = step.request if step.action is by_phone else None
                 yield SuggestedCommand(
                     who=step.signers, label=label[0].lower() + label[1:], command=command, decides=decides
                 )
-
-    def _with_only(self, task: PendingAction, request: str | None) -> ReleaseRecord:
-        steps = (step for step in self.record.next_steps if (step.action, step.request) == (task, request))
-        return replace(self.record, next_steps=tuple(steps))
 
     def is_new_day(self, number: int) -> bool:
         """Return whether the event at this index needs a date heading.

@@ -85,6 +85,11 @@ class WaitingRow(Frozen):
 
 def badge_of(record: ReleaseRecord) -> Badge:
     """Return the status badge of a release."""
+    if record.late_vetoers:
+        return Badge("stop", "Vetoed, still valid")
+    if record.request(record.main_request).end_reason is EndReason.UNEXPLAINED:
+        return Badge("ended", "Ended by coordinator")
+
     verdict = record.verdict
     is_alive = verdict.state in (ReleaseState.WAITING, ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED)
     return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]

@@ -207,7 +207,7 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
     """
     release = f"{record.product}@{record.version}"
     steps = sorted(record.next_steps, key=lambda step: viewer.name in step.signers)
-    suggestions = filter(None, (_find_command(step, record, viewer) for step in steps))
+    suggestions = filter(None, (find_command(step, record, viewer) for step in steps))
     commands = [*{command: (label, command) for label, command in suggestions}.values()]
     if record.late_vetoers:
         if not record.open_requests:
@@ -286,7 +286,7 @@ def status_command(viewer: Viewer) -> tuple[str, str]:
     return f"{label}. To download it:", f"quorumseal fetch --status{viewer.options}"
 
 
-def _find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
+def find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
     """Return the label and the command for a step, or None if the viewer has nothing to do about it.
 
     A command for someone else omits the viewer's options. The ``--reapprove`` commands take no release,

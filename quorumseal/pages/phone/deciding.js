@@ -219,6 +219,12 @@ async function send(task, kind, body) {
   showOutcome(await refetch(task), kind)
 }
 
+/** A veto from a computer belongs to no request, so it is not among the decisions. */
+function* drawVetoers(task) {
+  const {vetoers} = task.reported
+  if (vetoers.length) yield verdict('stop', `${listNames(vetoers)} vetoed ${subjectOf(task)}`, 'A colleague can run “quorumseal show” to see why.')
+}
+
 /** Show the result. A malicious coordinator can drop a rejection and lie about it, so no status is shown after one. */
 function showOutcome(task, decided) {
   if (decided == 'rejection') {
@@ -227,7 +233,7 @@ function showOutcome(task, decided) {
   }
   const {state} = task.reported
   showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`,
-    ...drawEmergency(task), ...drawTwin(task), verdict(...STATES[state]), ...drawDecisions(task))
+    ...drawEmergency(task), ...drawTwin(task), ...drawVetoers(task), verdict(...STATES[state]), ...drawDecisions(task))
   setStatus(`This status is reported by ${COORDINATOR_HOST}. This phone cannot verify it.`)
   if (state == 'open') offer('View the request again', () => showRequest(task))
   if (state == 'needs-witness') awaitWitness(task, decided)

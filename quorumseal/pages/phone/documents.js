@@ -137,14 +137,15 @@ async function openTask(answer, digest, name) {
     ...withheld.length ? [`Findings or comments from ${listNames(namesOf(withheld))} are missing or were modified`] : [],
   ]
   const emergency = await openEmergency(answer, digest, policy).catch(() => null)
-  return {digest, request, organization: root.organisation, reader, key, rule, targets, decisions, reason, flaws, emergency, reported: readReportedStatus(answer)}
+  return {digest, request, organization: root.organisation, reader, key, rule, targets, decisions, reason, flaws, emergency, reported: readReportedStatus(answer, policy)}
 }
 
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */
-const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending, has_twin: hasTwin, has_threshold_key: hasThresholdKey}) => ({
+const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending, has_twin: hasTwin, has_threshold_key: hasThresholdKey, vetoed_by: vetoers}, policy) => ({
   state: Object.hasOwn(STATES, state) ? state : 'ended', until: fits(until, INSTANT) ? until : null,
   hasTwin: hasTwin === true, hasThresholdKey: hasThresholdKey === true, ratifies: ratifies === true,
   missing: Number(missing), pendingApprovers: listOf(NAME, 1000)(pending) ? pending : [],
+  vetoers: Array.isArray(vetoers) ? namesOf(policy.signers).filter(name => vetoers.includes(name)) : [],
 })
 
 const COORDINATOR = document.querySelector('meta[name=coordinator]').content

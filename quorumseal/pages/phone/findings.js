@@ -55,6 +55,8 @@ function* findOnThisPhone(task) {
 
   const rejecting = namesOf(decisions.filter(decision => decision.kind == 'rejection'))
   if (rejecting.length) yield makeFinding('rejected', 'warning', `${listNames(rejecting)} rejected this request`)
+  // The requester signed this list, so neither the coordinator nor the other approvers can hide the warning.
+  if (request.notes?.vetoes?.length) yield makeFinding('vetoed-version', 'warning', 'This version was vetoed. Approving this request overrides the veto')
   if (request.waivers.length) yield makeFinding('waiver', 'warning', `The request waives these checks: ${listNames(request.waivers)}`)
   const lifts = request.lifts.length
   if (lifts) yield makeFinding('lift', 'warning', `The request lifts ${lifts} ${lifts == 1 ? 'hold or revocation' : 'holds or revocations'}`)

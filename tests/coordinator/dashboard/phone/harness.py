@@ -31,7 +31,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.vetoes import vetoes_of
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import DecisionNotes, RequestNotes
+from quorumseal.statements.notes import DecisionNotes, RequestNotes, Veto
 from tests.coordinator.dashboard.browsers import ChromiumTab
 from tests.coordinator.notifications.harness import MailReceiver
 from tests.harness.authenticators import PAGE
@@ -142,6 +142,20 @@ class PhoneRelay:
         rejected = read_payload(rejection(by, asked, now(), role).payload, Rejection)
         self.host.submit(sign(replace(rejected, notes=notes), by), [reason])
 
+    def veto(self, version: str) -> None:
+        """Have carol veto a version with her agent."""
+        reason = attach("Malware.")
+        veto = Veto(
+            signer="carol",
+            signed_at=now(),
+            first_policy=self.org.state.policy.lineage[0],
+            product="widget",
+            version=version,
+            action=Action.RELEASE,
+            reason=reason.digest,
+        )
+        self.host.submit(sign(veto, "carol"), [reason])
+
     def link_to(self, digest: str, name: str = "pia") -> str:
         """Return the link that a person's notification about a request would contain."""
         return passkey_link(self.host, PAGE, digest, name)
@@ -185,7 +199,7 @@ def open_phone_relay(database: str, veto_window: timedelta = DAY) -> Iterator[Ph
         signer("quinn/phone", "product"),
     )
     rules = (
-        rule("release", _THREE, _ASKERS, veto=names("product"), waivable=names("scan")),
+        rule("release", _THREE, _ASKERS, veto=names("product security"), waivable=names("scan")),
         rule("revoke", _TWO, _ASKERS),
         rule("hold", _TWO, _ASKERS),
         rule("break-glass", (need("engineering", 2),), _ASKERS, veto=names("product")),

@@ -205,7 +205,7 @@ def test_one_veto_of_the_regular_request_also_ends_its_emergency(
     phone.write("No incident is open.")
     phone.tap("Veto", "You sent your rejection")
     ends = [(request.end_reason, request.ended_by) for request in acme.record(regular).requests]
-    assert ends == [(EndReason.REJECTED, ("pia",)), (EndReason.REJECTED, ())]
+    assert ends == [(EndReason.REJECTED, ("pia",)), (EndReason.REJECTED, ("pia",))]
 
 
 def test_a_phone_approves_only_the_regular_half_of_an_escalation(
@@ -231,7 +231,8 @@ def test_a_phone_can_approve_a_request_that_lists_a_veto(acme: PhoneRelay, phone
     asked = acme.approve(acme.submit_request(version=vetoed.version), "alice bob")
     assert "vetoes" in (asked.notes or {})
     phone.open(asked)
-    phone.tap("Approve", "Approved, waiting for a witness")
+    phone.tap("Approve anyway…", "This version was vetoed")
+    phone.tap("Accept 1 warning and approve", "Approved, waiting for a witness")
 
 
 def test_a_phone_can_ratify_a_break_glass_release(phone: PhoneBrowser, tmp_path: Path) -> None:
@@ -287,3 +288,33 @@ def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneRelay, pho
     phone.write("Called alice.")
     phone.tap("Accept 2 warnings and approve", "You approved")
     check()
+
+
+def test_the_page_warns_about_a_veto_that_no_other_approver_reported(
+    acme: PhoneRelay, phone: PhoneBrowser
+) -> None:
+    version = acme.submit_request().version
+    acme.veto(version)
+    retry = acme.approve(acme.submit_request(version=version), "alice bob", CHANGED)
+
+    phone.open(retry)
+    assert "This version was vetoed. Approving this request overrides the veto" in phone.words
+    assert "Approve" not in phone.buttons
+
+    phone.tap("Approve anyway…", "that you accept")
+    phone.tap("Accept 1 warning and approve", "You approved")
+    assert acme.accepted_warnings(retry) == {"vetoed-version"}
+
+
+def test_the_page_names_the_vetoer_of_an_ended_request_only_if_the_policy_lists_them(
+    acme: PhoneRelay, phone: PhoneBrowser
+) -> None:
+    asked = acme.submit_request()
+    acme.veto(asked.version)
+    phone.lie(lambda answer: answer["vetoed_by"].append("lure.example"))
+
+    phone.open(asked)
+
+    assert f"carol vetoed widget {asked.version}" in phone.words
+    assert "lure" not in phone.words
+    assert "This phone cannot verify it." in phone.words

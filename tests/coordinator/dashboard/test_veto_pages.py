@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how the dashboard shows vetoes, and endings that nobody signed."""
+
+from tests.coordinator.dashboard.harness import FOUNDED, showing
+from tests.harness.documents import DAY
+from tests.harness.findings import org_with_findings
+from tests.harness.in_memory_org import InMemoryOrg
+
+HOLD = "quorumseal hold widget@1.0 --reason TEXT"
+
+
+def text_of(org: InMemoryOrg, path: str = "/releases/widget/1.0") -> str:
+    with showing(org, behind_sign_in=True) as pages:
+        return pages.get(path).text
+
+
+def test_a_late_veto_has_a_badge_a_banner_and_the_advice_to_hold() -> None:
+    org = org_with_findings()
+    org.release()
+    org.force("note", org.signed_veto("dan").to_json())
+
+    text = text_of(org)
+
+    assert "was vetoed by dan after its approval, but stays valid" in text
+    assert "Malware." in text
+    assert HOLD in text
+    assert "Vetoed, still valid" in text_of(org, "/releases")
+
+
+def test_a_vetoed_emergency_release_needs_a_hold_and_a_report_but_no_ratification() -> None:
+    org = org_with_findings()
+    org.release(action="break-glass")
+    org.veto("dan")
+
+    text = text_of(org)
+
+    assert text.count(HOLD) == 1
+    assert "quorumseal report widget@1.0" in text
+    assert "quorumseal request" not in text
+    assert "regular approvals" not in text
+
+
+def test_a_request_after_a_veto_has_a_banner_before_anyone_has_reviewed_it() -> None:
+    org = org_with_findings()
+    org.veto()
+    org.submit_request()
+
+    assert "was requested after a veto by carol." in text_of(org)
+
+
+def test_an_invented_rejection_is_attributed_to_the_coordinator() -> None:
+    org = org_with_findings()
+    org.force("abort", {"ending": "rejected"}, org.submit_request())
+
+    text = text_of(org)
+
+    assert "Ended by coordinator" in text
+    assert "Canceled" not in text
+
+
+def test_the_audit_page_finds_vetoes_from_earlier_periods_and_vetoes_without_requests() -> None:
+    org = org_with_findings(at=FOUNDED)
+    org.submit_request()
+    org.veto()
+    org.wait(5 * DAY)
+    org.release(by="alice dan")
+    org.veto(why="Erased.", version="2.0")
+    del org.attachments[org.attach("Erased.")]
+
+    text = text_of(org, "/audit")
+
+    assert "alice and dan approved widget@1.0, which carol had vetoed" in text
+    assert "carol's comments on widget@2.0 are missing or unreadable" in text
