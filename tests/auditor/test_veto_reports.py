@@ -10,8 +10,7 @@ from quorumseal.record.finding_types import warning
 from signer_agent.review.log_findings import VETOED
 from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
 from tests.harness.documents import DAY, subject
-from tests.harness.publishers import with_targets
-from tests.rules.delivery_helpers import report
+from tests.rules.delivery_helpers import report, with_targets
 
 OTHER_FILES = (subject(content=b"other"),)
 
@@ -19,6 +18,8 @@ OTHER_FILES = (subject(content=b"other"),)
 def test_a_veto_without_a_request_is_listed_among_the_decisions_of_its_period() -> None:
     org = auditable_org()
     org.veto()
+    org.wait(DAY)
+    org.cosign_checkpoint()
     org.wait(30 * DAY)
 
     (row,) = ask(org, "approvals")
