@@ -25,7 +25,8 @@ from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
 from quorumseal.replay.vetoes import is_cancellation, is_veto, read_veto
 from quorumseal.rules.break_glass import has_expired
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.statements.policy_settings import agent_keys_of, publishers_of, threshold_keys_of
+from quorumseal.rules.target_checks import has_new_target
+from quorumseal.statements.policy_settings import agent_keys_of, publishers_of, settings_of, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
@@ -96,7 +97,7 @@ class StopReport(Frozen, kw_only=True):
                 screen.say(Severity.CRITICAL, f"Too late: the break-glass release of {release} stays valid.")
                 screen.command("To revoke it:", agent.home.command(f"revoke {self.approved} --reason TEXT"))
             else:
-                screen.say(Severity.CRITICAL, f"Too late: {release} is already approved, and stays valid.")
+                screen.say(Severity.CRITICAL, f"Too late: {release} was approved first.")
                 screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
             return
         if self.is_in_finished_log:
@@ -259,12 +260,23 @@ def _opposed_releases(agent: Agent, stop: StoredEntry) -> list[CeremonyState]:
     if not request.action.releases:
         return []
 
+    releases = find_ceremonies(history, index_keys.released(request.product, request.version))
     signed = stopped.decisions[-1]
+    if is_veto(signed, stopped.ceremony):
+        return releases
+
     rejection = signed.decision
     is_own = rejection.signer == agent.settings.name or find_own_stop(agent.home, rejection.digest)
-    if is_own or is_veto(signed, stopped.ceremony):
-        return find_ceremonies(history, index_keys.released(request.product, request.version))
-    return []
+    if not is_own:
+        return []
+    return [release for release in releases if not _only_adds_target(stopped, release)]
+
+
+def _only_adds_target(repeat: CeremonyState, release: CeremonyState) -> bool:
+    """Return whether a request repeats a regular release for a new target, and so is not its twin."""
+    is_later = repeat.chain[0].position > release.chain[-1].position
+    is_regular = release.request.action is Action.RELEASE
+    return is_later and is_regular and has_new_target(release, settings_of(repeat.policy))
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

@@ -155,7 +155,7 @@ class Outbox:
 
         if any(ceremony.ending is None for ceremony in opposed):
             return "a request for it is open"
-        if opposed and opposed[-1].is_interrupted and at < opposed[-1].deadline:
+        if opposed and ceremonies[-1].is_interrupted and at < ceremonies[-1].deadline:
             return "the request can be resumed"
         return None
 

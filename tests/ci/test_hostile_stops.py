@@ -122,7 +122,7 @@ def test_cancel_does_not_promise_to_stop_the_delivery_of_a_detached_emergency(te
         "abort", {"ending": "void"}, team.force("ci", "break-glass", on_behalf_of="alice", notes=notes)
     )
     confirm_every_statement(team)
-    answer = team.run("alice", f"cancel widget@1.0 --request {again.digest}", "yes")
+    answer = team.run("alice", f"cancel widget@1.0 --request {again.digest}", "yes", exit_code=3)
     assert is_due(team, emergency)
     assert "any delivery that has not started" not in answer.text
     assert "The bundle of the break-glass release stays valid" in answer.text

@@ -83,7 +83,7 @@ def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(pe
     for name, command in ("carol", f"{VETO} --request {decoy.digest}"), ("bob", WAIT):
         shown = people.run(name, command, exit_code=3).text
         assert "Confirmed" not in shown
-        assert "Too late: widget 1.0 is already approved, and stays valid." in shown
+        assert "Too late: widget 1.0 was approved first." in shown
         assert "quorumseal hold widget@1.0 --reason TEXT" in shown
     for command in "show widget@1.0 --json", "list --json":
         assert people.run("carol", command).json["confirmed"] is False
@@ -96,7 +96,7 @@ def test_a_veto_is_too_late_even_if_the_log_shows_no_cosignature_for_the_release
     people.org.wait(2 * HOUR)
     people.org.submit_request()
     shown = people.run("carol", VETO, exit_code=3).text
-    assert "Too late: widget 1.0 is already approved, and stays valid." in shown
+    assert "Too late: widget 1.0 was approved first." in shown
 
 
 def test_rejecting_a_decoy_does_not_erase_a_dropped_veto(people: CliOrg) -> None:
