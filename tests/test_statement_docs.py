@@ -72,6 +72,7 @@ HEADINGS: Final[dict[type[JsonObject], str]] = {
     Finding: "Finding",
     statement_notes.Extension: "Extension",
     statement_notes.Report: "Report",
+    statement_notes.Veto: "Veto",
     statement_notes.KeyBlock: "Key block",
     statement_notes.GoAhead: "Go-ahead",
     statement_notes.Receipt: "Receipt",
