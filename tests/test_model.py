@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the model of ADR 60 with Spin, which searches every state of each configuration.
+"""Checks the model of ADRs 60 and 64 with Spin, which searches every state of each configuration.
 
 The model describes the design, and shares no code with the product. Its first comment explains the macros.
 """
@@ -22,14 +22,16 @@ pytestmark = [
 Search: TypeAlias = Callable[[str], str | None]
 
 MODEL: Final = Path(__file__).resolve().parents[1] / "docs/adr/0060-model.pml"
-RULES: Final = "CONFIRM", "GATES", "EVERY", "NAMES", "SEAL"
+RULES: Final = "CONFIRM", "GATES", "EVERY", "HOLDERS", "VERSION", "RECHECK", "NAMES", "SEAL"
 DEFAULTS: Final = {
     **dict.fromkeys(RULES, "1"),
     **dict.fromkeys(("STOP", "ACTOR", "TWIN", "RECOVER", "CHANGE", "ROOT", "EARLY", "AT_ONCE"), "0"),
-    **dict.fromkeys(("ASLEEP", "GOAL"), "0"),
+    **dict.fromkeys(("ABORT", "ASLEEP", "GOAL"), "0"),
 }
 VETO, REVOCATION, POLICY = "STOP=2", "STOP=5", "STOP=7"
-HOST, USER = "ACTOR=1", "ACTOR=2"  # The default actor is a publisher.
+HOST, USER, HOLDER = "ACTOR=1", "ACTOR=2", "ACTOR=3"  # The default actor is a publisher.
+WHILE_OPEN: Final = "VERSION=0"
+"""Logs the veto only while the first request is open, which keeps the largest searches within minutes."""
 FIND_RELEASE, FIND_CONFIRMATION = "GOAL=1", "GOAL=2"
 ALICE, BOB, CAROL, PUBLISHER, SERVER, SECOND_SERVER = (1 << reader for reader in range(6))
 PEOPLE: Final = ALICE | BOB | CAROL
@@ -50,11 +52,14 @@ SERVER_REPLACED: Final = witnesses(1, old=SERVER, new=SECOND_SERVER)
 SERVER_ADDED: Final = witnesses(1, old=SERVER, new=SERVER | SECOND_SERVER)
 ONE_OF_THREE_REPLACED: Final = witnesses(2, old=BOB | CAROL | SERVER, new=BOB | CAROL | SECOND_SERVER)
 
+KNOWN_CHANGE: Final = f"CHANGE=1 {WHILE_OPEN}"
+ANY_CHANGE: Final = f"CHANGE=2 {WHILE_OPEN}"
+
 STOPPED_RELEASES: Final = {
     "a veto and a publisher": VETO,
     "a veto and a signing host": f"{VETO} {HOST}",
-    "a veto, a second request, and a user": f"{VETO} {USER} TWIN=1",
-    "a veto, a recovery, and a user": f"{VETO} {USER} RECOVER=1",
+    "a veto, a second request, and a user": f"{VETO} {USER} TWIN=1 {WHILE_OPEN}",
+    "a veto, a recovery, and a user": f"{VETO} {USER} RECOVER=1 {WHILE_OPEN}",
     "a revocation and a publisher": REVOCATION,
     "a revocation and a user": f"{REVOCATION} {USER}",
 }
@@ -104,13 +109,18 @@ def search(tmp_path: Path) -> Search:
         **under("one server", ONE_SERVER, ATTACKS),
         **under("two of three laptops", TWO_LAPTOPS, STOPPED_RELEASES),
         **under("two of a laptop and two servers", TWO_OF_THREE, STOLEN_ROOTS),
+        "laptops: a delayed veto and a second request": f"{LAPTOPS} {VETO} {USER} TWIN=1",
+        "laptops: a delayed veto and a recovery": f"{LAPTOPS} {VETO} {USER} RECOVER=1",
         "a witnessing publisher: a second request": f"{LAPTOPS_AND_PUBLISHER} {VETO} TWIN=1",
         "a witnessing publisher: a recovery": f"{LAPTOPS_AND_PUBLISHER} {VETO} RECOVER=1",
+        "one server: a veto and a holder": f"{ONE_SERVER} {VETO} {HOLDER}",
+        "one server: a revocation and a holder": f"{ONE_SERVER} {REVOCATION} {HOLDER}",
+        "laptops: an invented ending and a user": f"{LAPTOPS} {VETO} {USER} ABORT=1",
         "one server: former approvers and a user": f"{ONE_SERVER} {POLICY} {USER} EARLY=1",
         "a replaced server: a stolen root and a signing host": f"{SERVER_REPLACED} {POLICY} ROOT=1 {HOST}",
-        "a replaced server: a veto and a publisher": f"{SERVER_REPLACED} {VETO} CHANGE=2",
-        "an added server: a veto and a user": f"{SERVER_ADDED} {VETO} {USER} CHANGE=1",
-        "one of three replaced: a veto and a user": f"{ONE_OF_THREE_REPLACED} {VETO} {USER} CHANGE=1",
+        "a replaced server: a veto and a publisher": f"{SERVER_REPLACED} {VETO} {ANY_CHANGE}",
+        "an added server: a veto and a user": f"{SERVER_ADDED} {VETO} {USER} {KNOWN_CHANGE}",
+        "one of three replaced: a veto and a user": f"{ONE_OF_THREE_REPLACED} {VETO} {USER} {KNOWN_CHANGE}",
     }
 )
 def test_a_stop_can_be_confirmed_and_nobody_acts_against_it_afterward(search: Search, macros: str) -> None:
@@ -125,14 +135,22 @@ def test_a_stop_can_be_confirmed_and_nobody_acts_against_it_afterward(search: Se
         pytest.param("CONFIRM", f"{LAPTOPS} {VETO} {USER}", id="the count of witnesses"),
         pytest.param("GATES", f"{ONE_SERVER} {REVOCATION}", id="the publisher's cosignature"),
         pytest.param("GATES", f"{ONE_SERVER} {POLICY} ROOT=1 {HOST}", id="the signing host's receipt"),
-        pytest.param("EVERY", f"{ONE_OF_THREE_REPLACED} {VETO} {USER} CHANGE=1", id="every new witness"),
-        pytest.param("NAMES", f"{ONE_SERVER} {VETO} TWIN=1", id="the list of vetoes"),
-        pytest.param("SEAL", f"{ONE_SERVER} {VETO} {USER} RECOVER=1", id="the seal"),
+        pytest.param(
+            "EVERY", f"{ONE_OF_THREE_REPLACED} {VETO} {USER} {KNOWN_CHANGE}", id="every new witness"
+        ),
+        pytest.param("HOLDERS", f"{ONE_SERVER} {REVOCATION} {HOLDER}", id="every holder"),
+        pytest.param("RECHECK", f"{ONE_SERVER} {VETO}", id="a veto after the commit"),
+        pytest.param("NAMES", f"{LAPTOPS} {VETO} {USER} TWIN=1", id="the list of vetoes"),
+        pytest.param("SEAL", f"{ONE_SERVER} {VETO} {USER} RECOVER=1 {WHILE_OPEN}", id="the seal"),
     ],
 )
 def test_removing_one_part_of_the_rules_breaks_the_guarantee(search: Search, rule: str, macros: str) -> None:
     assert search(macros) is None
     assert search(f"{macros} {rule}=0")
+
+
+def test_an_invented_ending_prevents_a_veto_that_needs_an_open_request(search: Search) -> None:
+    assert search(f"{LAPTOPS} {VETO} {USER} ABORT=1 {FIND_CONFIRMATION} VERSION=0") is None
 
 
 @for_each(ATTACKS)
@@ -146,8 +164,8 @@ def test_every_attack_succeeds_without_the_rules(search: Search, macros: str) ->
         "an unconfirmed policy": f"{ONE_SERVER} {POLICY} AT_ONCE=1",
         "former witnesses and an old trust file": f"{LAPTOPS} {POLICY} {USER}",
         "a former root and an old trust file": f"{ONE_SERVER} {POLICY} {USER} ROOT=1",
-        "an unconfirmed change of witnesses": f"{SERVER_ADDED} {VETO} {USER} CHANGE=2",
-        "too few witnesses remain": f"{SERVER_REPLACED} {VETO} {USER} CHANGE=1",
+        "an unconfirmed change of witnesses": f"{SERVER_ADDED} {VETO} {USER} {ANY_CHANGE}",
+        "too few witnesses remain": f"{SERVER_REPLACED} {VETO} {USER} {KNOWN_CHANGE}",
     }
 )
 def test_the_documented_limits_of_the_guarantee_are_real(search: Search, macros: str) -> None:
