@@ -85,6 +85,32 @@ def test_a_recovery_discards_a_veto_only_if_people_agree_and_then_warns_every_ap
         assert "Split view" in machines.run("carol", "audit check").text
 
 
+def test_a_discarded_veto_returns_to_the_new_log_with_its_reason(tmp_path: Path) -> None:
+    with open_machines(tmp_path) as machines:
+        place = f"--address {machines.address} --listen {machines.address}"
+        hide_carols_veto(machines, place)
+        for name in ROLES:
+            run(machines, name, f"fetch --log {name} --to ../{OPERATOR}")
+
+        restore = f"coordinator restore {' '.join(ROLES)} --new-log --no-status {place} --json"
+        invitations = run(machines, OPERATOR, f"{restore} --discard carol").json["invitations"]
+        machines.start_coordinator()
+        for name in "carol", "alice", "bob", "dan":
+            run(machines, name, f"join {invitations[name]}", types_yes=True)
+
+        # Carol's agent resends the veto with her next command.
+        run(machines, "carol", "list")
+
+        same_version = machines.run("alice", "request widget@1.0 widget-1.0.txt --yes")
+        assert same_version.exit == 3
+        assert "carol vetoed this version" in same_version.text
+        assert "backdoor" in same_version.text
+
+        other_version = machines.run("alice", "request widget@1.0.0 widget-1.0.txt --yes")
+        assert other_version.exit == 3
+        assert "vetoed as widget 1.0" in other_version.text
+
+
 def test_a_stolen_administrators_key_cannot_propose_the_recovery_without_its_marks(tmp_path: Path) -> None:
     with open_machines(tmp_path) as machines:
         place = f"--address {machines.address} --listen {machines.address}"
