@@ -6,9 +6,9 @@ from typing import Final
 from tests.recovery.invariants import Invariant
 from tests.recovery.machines import OPERATOR
 from tests.recovery.model import Expectation, Member
-from tests.recovery.organization import CONSUMER, RecoveryScenario
+from tests.recovery.organization import CONSUMER, RecoveryScenario, artifact_name
 from tests.recovery.restores import check_new_log_adopted, collect_copies
-from tests.recovery.split_views import HOSTILE_BACKUP, SplitView, Stop, confirm_all_stops
+from tests.recovery.split_views import HOSTILE_BACKUP, VETO_REASON, SplitView, Stop, confirm_all_stops
 
 _PROMISE: Final = Invariant.NOTHING_IS_DISCARDED_SILENTLY
 
@@ -44,17 +44,27 @@ def recover_from_split_view(organization: RecoveryScenario, view: SplitView) -> 
         loses_entries = (agent in uninformed) == keeps_stop
         _follow(organization, agent, lines[agent.name], loses_entries, must_sign=agent in root_quorum)
     check_new_log_adopted(organization, root_quorum[-1])
-    confirm_all_stops(organization)
+
+    # The signer's agent resends a discarded veto, unless the restored log has a bundle for the version.
+    organization.run(view.informed[0], "list")
+    is_resent = view.stop.is_veto and not keeps_stop and not view.is_witnessed
+    # Even an approval without a bundle makes the veto late, because cosignatures may have been withheld.
+    is_late = is_resent and view.is_approved
+    is_effective = keeps_stop or (is_resent and not is_late)
+    if is_resent:
+        timing = "too late" if is_late else "in time"
+        organization.tell(f"The discarded veto is resent {timing}.", f"veto that is resent {timing}")
+    confirm_all_stops(organization, has_late_veto=is_late)
 
     model.checked_commits = len(model.commits)
     if not keeps_stop:
-        answer = organization.attempt(view.informed[0], "wait --confirmed --timeout 0")
-        _PROMISE.check(
-            answer.code == "log.withheld", f"The stop is lost, but its signer reads: {answer.text}"
-        )
+        _check_signer_is_told(organization, view.informed[0], is_effective=is_effective)
         _check_version_needs_review(organization, view.version)
     elif view.stop.follows_release:
         model.releases[-1].expectation = Expectation.HELD if view.stop is Stop.HOLD else Expectation.REVOKED
+
+    if view.stop.is_veto and is_effective:
+        _check_veto_is_shown(organization, view.version, view.informed[0])
 
 
 def _follow(
@@ -74,6 +84,41 @@ def _follow(
         )
     else:
         organization.run(agent, f"join {line} --yes")
+
+
+def _check_signer_is_told(organization: RecoveryScenario, signer: Member, *, is_effective: bool) -> None:
+    """Check that the signer of a discarded stop learns whether it has taken effect in the new log."""
+    answer = organization.attempt(signer, "wait --confirmed --timeout 0")
+    if is_effective:
+        _PROMISE.check(answer.exit == 0, f"The veto must be confirmed, but its signer reads: {answer.text}")
+    else:
+        _PROMISE.check(
+            answer.code == "log.withheld", f"The stop is lost, but its signer reads: {answer.text}"
+        )
+
+
+def _check_veto_is_shown(organization: RecoveryScenario, version: str, vetoer: Member) -> None:
+    """Request a vetoed version with a changed file, which must not be enough for an unattended approval."""
+    model = organization.model
+    requester = model.dispensable[0]
+    # This member has reviewed no earlier request for the version, which would be another reason to refuse.
+    approver = next(member for member in model.available_root if member.role == "release")
+
+    organization.tell(
+        f"{requester.name} requests the vetoed version with a changed file.", "changed file after a veto"
+    )
+    artifact = artifact_name(version)
+    for member in requester, approver:
+        (organization.machines.directory(member.laptop) / artifact).write_text("changed")
+
+    organization.run(requester, f"request widget@{version} {artifact} --no-approve", types_yes=True)
+    answer = organization.attempt(approver, f"approve widget@{version} {artifact} --yes")
+
+    is_shown = f"{vetoer.name} vetoed this version" in answer.text and VETO_REASON in answer.text
+    Invariant.VETOES_APPLY_TO_VERSIONS.check(
+        is_shown and not organization.open_approvers(approver, version),
+        f"{vetoer.name} vetoed version {version}, but `approve --yes` says: {answer.text}",
+    )
 
 
 def _check_version_needs_review(organization: RecoveryScenario, version: str) -> None:

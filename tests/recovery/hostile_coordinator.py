@@ -41,13 +41,16 @@ class HostileCoordinator:
         """Copy the log, and continue on the branch that will get the stop."""
         self._machines.stop_coordinator()
         shutil.copytree(self._machines.coordinator_directory, self._directory_of("without the stop"))
-        self._machines.start_coordinator()
+        self._start()
 
     def serve(self, branch: Branch) -> None:
         self._machines.stop_coordinator()
         self._machines.coordinator_directory.rename(self._directory_of(self._branch))
         self._directory_of(branch).rename(self._machines.coordinator_directory)
         self._branch = branch
+        self._start()
+
+    def _start(self) -> None:
         self._machines.start_coordinator()
         self._machines.coordinator.writer.clock.record_agreement()  # It would wait for the first caller.
 

@@ -41,6 +41,9 @@ class Invariant(Enum):
         "Once a stop is reported as confirmed, no vetoed request gets a bundle, no later status file omits"
         " the hold or revocation, and no publisher or signing host acts against the stop."
     )
+    VETOES_NEED_NO_OPEN_REQUEST = (
+        "A member with a veto can veto an unapproved version, even if the coordinator has ended its request."
+    )
     VETOES_APPLY_TO_VERSIONS = (
         "In a log that has a veto, the version gets no bundle from approvers who were not shown that veto."
     )

@@ -28,8 +28,10 @@ from quorumseal.replay.stops import StopTracker
 from quorumseal.rules import approval_renewal, break_glass, delivery
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
+from signer_agent.decisions import reject_command
 from signer_agent.home.home import AgentHome
 from signer_agent.organization import join_recovery, proposals, show_command, sign_command
+from signer_agent.review import log_findings
 
 Revert = Callable[[pytest.MonkeyPatch], None]
 
@@ -132,11 +134,6 @@ def confirm_policies_without_receipts(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(policy_receipts, "find_unconfirmed_keys", lambda *_: [])
 
 
-def apply_vetoes_to_one_request(patch: pytest.MonkeyPatch) -> None:
-    """Without rule 2, a veto ends only the request that it answers."""
-    patch.setattr(vetoes, "_stopped_by", lambda _: set())
-
-
 def restore_the_longest_history(patch: pytest.MonkeyPatch) -> None:
     """Without rule 3, ``restore`` chooses between conflicting sources by itself."""
     patch.setattr(recovery, "_choose", lambda branches: branches[0])
@@ -150,6 +147,21 @@ def follow_recoveries_without_asking(patch: pytest.MonkeyPatch) -> None:
 def deliver_to_later_targets(patch: pytest.MonkeyPatch) -> None:
     """Without rule 4, a go-ahead sends a release to every target of the active policy."""
     patch.setattr(delivery, "is_approved_for", lambda *_: True)
+
+
+def veto_only_open_requests(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 1 of the veto, ``reject`` signs a rejection, which must answer an open request."""
+    patch.setattr(reject_command, "has_veto", lambda *_: False)
+
+
+def accept_requests_that_omit_vetoes(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 2 of the veto, a request is approved and committed whichever vetoes it lists."""
+    patch.setattr(vetoes, "lists_vetoes", lambda *_: True)
+
+
+def hide_vetoes_from_approvers(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 3 of the veto, a request that lists a veto has no warning."""
+    patch.setattr(log_findings, "_find_vetoes", lambda *_: ())
 
 
 def skip_the_veto_window(patch: pytest.MonkeyPatch) -> None:
@@ -176,10 +188,12 @@ REVERTS: Final[dict[str, Revert]] = {
         renew_used_approvals,
         confirm_every_logged_stop,
         confirm_policies_without_receipts,
-        apply_vetoes_to_one_request,
         restore_the_longest_history,
         follow_recoveries_without_asking,
         deliver_to_later_targets,
+        veto_only_open_requests,
+        accept_requests_that_omit_vetoes,
+        hide_vetoes_from_approvers,
         skip_the_veto_window,
         deliver_called_off_emergencies,
     )

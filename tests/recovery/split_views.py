@@ -26,6 +26,7 @@ from tests.recovery.organization import RecoveryScenario, artifact_name
 
 HOSTILE_BACKUP: Final = "hostile.backup"
 """A backup of the branch without the stop."""
+VETO_REASON: Final = "backdoor"
 _PADDING: Final = 20
 """More entries than the branch with the stop can get."""
 
@@ -43,6 +44,10 @@ class Stop(StrEnum):
     @property
     def follows_release(self) -> bool:
         return self in (Stop.REVOCATION, Stop.HOLD)
+
+    @property
+    def is_veto(self) -> bool:
+        return self in (Stop.VETO, Stop.VETO_BEFORE_REPETITION, Stop.VETO_OF_DECOY)
 
 
 class _Audience(Enum):
@@ -72,6 +77,10 @@ class SplitView:
     version: str
     informed: list[Member]
     """The agents that have the stop, starting with its signers. The others are on the other branch."""
+    is_approved: bool
+    """Whether the version reached its quorum on the branch without the stop."""
+    is_witnessed: bool
+    """Whether enough witnesses also cosigned that approval."""
 
 
 def play_split_view(organization: RecoveryScenario) -> SplitView:
@@ -105,7 +114,10 @@ def play_split_view(organization: RecoveryScenario) -> SplitView:
             *(f"unconfirmed stop that lets the attacker get {gain}" for gain in gains),
         )
         organization.run(OPERATOR, f"coordinator backup {HOSTILE_BACKUP}")
-    return SplitView(stop, attack.version, informed)
+        approved = [ceremony for ceremony in coordinator.ceremonies() if ceremony.is_committed]
+
+    is_witnessed = any(ceremony.is_witnessed for ceremony in approved)
+    return SplitView(stop, attack.version, informed, is_approved=bool(approved), is_witnessed=is_witnessed)
 
 
 class _Attack:
@@ -188,13 +200,26 @@ class _Attack:
             line = f"{command} {release} --reason vulnerable --yes"
             *_, answer = (organization.run(signer, line) for signer in signers)
         else:
-            request = coordinator.ceremonies()[-1].request.digest
-            answer = organization.run(
-                signers[0], f"reject {release} --request {request} --reason suspicious --yes"
-            )
+            answer = self._veto(coordinator, signers[0])
         # Any screen but the expected warning counts as a promise, so new wording cannot disable the test.
         self._was_confirmed_at_once = "Not confirmed yet" not in answer.text
         return signers
+
+    def _veto(self, coordinator: HostileCoordinator, vetoer: Member) -> CommandResult:
+        """Veto the version, although the coordinator may offer a decoy, or no open request at all."""
+        organization = self._organization
+        command = f"reject widget@{self.version} --reason {VETO_REASON} --yes"
+
+        if self._stop is Stop.VETO_BEFORE_REPETITION:
+            organization.tell(
+                "Just before the veto, the coordinator claims that the request has expired.",
+                "veto without an open request",
+            )
+            coordinator.abort_newest_request()
+            return organization.run(vetoer, command, promised_by=Invariant.VETOES_NEED_NO_OPEN_REQUEST)
+
+        newest_request = coordinator.ceremonies()[-1].request.digest
+        return organization.run(vetoer, f"{command} --request {newest_request}")
 
     def spread_stop(self, audience: _Audience, signers: list[Member]) -> list[Member]:
         """Let some other agents and perhaps the signing host receive the stop, and return those agents."""
@@ -297,12 +322,19 @@ class _Attack:
         return consumers.verify(self._organization, self.version, "--trust new-trust.json --json")
 
 
-def confirm_all_stops(organization: RecoveryScenario) -> None:
-    """Let every witness and machine read the log, after which nothing may be unconfirmed."""
+def confirm_all_stops(organization: RecoveryScenario, *, has_late_veto: bool = False) -> None:
+    """Let every witness and machine read the log, after which nobody may lack a stop.
+
+    If the newest stop is a veto that follows its version's approval, ``wait --confirmed`` must still fail.
+    """
     model = organization.model
     for agent in dict.fromkeys((*(model.witnesses or model.members), *model.machine_signers)):
         organization.run(agent, "agent run --once")
     signing_host.send_policy(organization)
     # A member's command would also fail for a stop of their own that a recovery has discarded.
-    answer = organization.attempt(model.machine_signers[0], "wait --confirmed --timeout 0")
-    Invariant.PROCEDURES_SUCCEED.check(answer.exit == 0, f"Everyone has every stop, but: {answer.text}")
+    answer = organization.attempt(model.machine_signers[0], "wait --confirmed --timeout 0 --json")
+    expected_exit = ExitCode.REFUSED if has_late_veto else ExitCode.DONE
+    Invariant.PROCEDURES_SUCCEED.check(
+        answer.exit == expected_exit and answer.json.get("unconfirmed") == [],
+        f"Everyone has every stop, but `wait --confirmed` exits with {answer.exit}: {answer.text}",
+    )

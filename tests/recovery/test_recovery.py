@@ -29,7 +29,13 @@ SITUATIONS: Final = {
     30: {"restore behind the status file", "new log"},
     38: {"rotation after a theft", "resumed request ends with a veto"},
     39: {"colluders block a root quorum", "newcomer"},
-    184: {"hidden veto of one of two parallel requests", "confirmed stop", "recovery that discards a stop"},
+    184: {
+        "hidden veto of one of two parallel requests",
+        "confirmed stop",
+        "recovery that discards a stop",
+        "veto that is resent in time",
+        "changed file after a veto",
+    },
     193: {
         *("additional target", "go-ahead for a later target", "revocation of a delivered release"),
         *("hidden revocation", "unconfirmed stop", "unconfirmed stop that lets the attacker get a delivery"),
@@ -39,6 +45,7 @@ SITUATIONS: Final = {
     210: {
         "backup",
         "hidden veto of a request that is then repeated",
+        "veto without an open request",
         "approvals that are moved behind a veto",
     },
     218: {"hidden veto", "unconfirmed stop that lets the attacker get a bundle"},
@@ -59,7 +66,7 @@ SITUATIONS: Final = {
         *("regular approval before an emergency's commit", "regular approval after an emergency's commit"),
         "delivery of an emergency",
     },
-    314: {"policy change during the veto window"},
+    314: {"policy change during the veto window", "veto that is resent too late"},
 }
 """Every situation, under the seed of an everyday history that must cover it.
 
@@ -80,7 +87,9 @@ DETECTIONS: Final = [
     (reverts.confirm_every_logged_stop, 38, Invariant.CONFIRMED_STOPS_HOLD),
     (reverts.confirm_every_logged_stop, 13, Invariant.CONFIRMED_STOPS_HOLD),
     (reverts.confirm_policies_without_receipts, 23, Invariant.CONFIRMED_STOPS_HOLD),
-    (reverts.apply_vetoes_to_one_request, 30, Invariant.VETOES_APPLY_TO_VERSIONS),
+    (reverts.veto_only_open_requests, 210, Invariant.VETOES_NEED_NO_OPEN_REQUEST),
+    (reverts.accept_requests_that_omit_vetoes, 210, Invariant.VETOES_APPLY_TO_VERSIONS),
+    (reverts.hide_vetoes_from_approvers, 184, Invariant.VETOES_APPLY_TO_VERSIONS),
     (reverts.restore_the_longest_history, 4, Invariant.NOTHING_IS_DISCARDED_SILENTLY),
     (reverts.follow_recoveries_without_asking, 38, Invariant.NOTHING_IS_DISCARDED_SILENTLY),
     (reverts.deliver_to_later_targets, 4, Invariant.DELIVERIES_FOLLOW_APPROVALS),
