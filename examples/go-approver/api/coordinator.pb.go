@@ -2745,7 +2745,8 @@ type ReleaseRecord_Request struct {
 	// When the veto window ends. It is set only while a break-glass request is in its veto window.
 	VetoDeadline *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=veto_deadline,json=vetoDeadline,proto3" json:"veto_deadline,omitempty"`
 	// How the request ended: "committed" (approved), "rejected", "cancelled", "expired", "superseded",
-	// "void" (invalidated, for example by a blocked key), or "no_room" (the status file is full).
+	// "void" (invalidated, for example by a blocked key), "no_room" (the status file is full), or
+	// "unexplained" (the coordinator ended it for a reason that the log does not support).
 	EndReason *string `protobuf:"bytes,13,opt,name=end_reason,json=endReason,proto3,oneof" json:"end_reason,omitempty"`
 	// The signers who rejected or canceled the request.
 	EndedBy []string `protobuf:"bytes,14,rep,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
@@ -3532,7 +3533,8 @@ type ReleaseRecord_Delivery struct {
 	// One of "pending", "delivering", "delivered", "failed" (the publisher will try again), "refused",
 	// "needs-publish", "paused", "skipped", "withdrawing", "withdrawn", or "not-withdrawn".
 	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	// Why the release has not been delivered, such as "manual", "attempts", or "window".
+	// Why the release has not been delivered, such as "manual", "attempts", "window", or "vetoed" (the
+	// version was vetoed after this approval, so the delivery is paused).
 	Reason *string `protobuf:"bytes,5,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
 	// The date of the latest receipt, or the time of the approval if there is no receipt.
 	At            *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`

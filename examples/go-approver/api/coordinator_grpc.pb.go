@@ -58,7 +58,7 @@ const (
 // Digests have the form "sha256:<64 lowercase hexadecimal digits>".
 type CoordinatorServiceClient interface {
 	// Submits a signed statement to the log. The statement can be a request (for a release, a break-glass
-	// release, a hold, or a revocation), an approval, a rejection, or a declaration such as a deadline
+	// release, a hold, or a revocation), an approval, a rejection, or a declaration such as a veto or an
 	// extension. When the last required approval arrives, the request is approved. A break-glass (emergency)
 	// request may first have to wait for its veto window.
 	SubmitStatement(ctx context.Context, in *SubmitStatementRequest, opts ...grpc.CallOption) (*SubmitStatementResponse, error)
@@ -320,7 +320,7 @@ func (c *coordinatorServiceClient) GetReleaseKeyStatus(ctx context.Context, in *
 // Digests have the form "sha256:<64 lowercase hexadecimal digits>".
 type CoordinatorServiceServer interface {
 	// Submits a signed statement to the log. The statement can be a request (for a release, a break-glass
-	// release, a hold, or a revocation), an approval, a rejection, or a declaration such as a deadline
+	// release, a hold, or a revocation), an approval, a rejection, or a declaration such as a veto or an
 	// extension. When the last required approval arrives, the request is approved. A break-glass (emergency)
 	// request may first have to wait for its veto window.
 	SubmitStatement(context.Context, *SubmitStatementRequest) (*SubmitStatementResponse, error)

@@ -1395,7 +1395,8 @@ class ReleaseRecord(_message.Message):
         """Whether the request is still waiting for an outcome."""
         end_reason: _builtins.str
         """How the request ended: "committed" (approved), "rejected", "cancelled", "expired", "superseded",
-        "void" (invalidated, for example by a blocked key), or "no_room" (the status file is full).
+        "void" (invalidated, for example by a blocked key), "no_room" (the status file is full), or
+        "unexplained" (the coordinator ended it for a reason that the log does not support).
         """
         is_interrupted: _builtins.bool
         """Whether the request was ended by a policy change."""
@@ -1810,7 +1811,9 @@ class ReleaseRecord(_message.Message):
         "needs-publish", "paused", "skipped", "withdrawing", "withdrawn", or "not-withdrawn".
         """
         reason: _builtins.str
-        """Why the release has not been delivered, such as "manual", "attempts", or "window"."""
+        """Why the release has not been delivered, such as "manual", "attempts", "window", or "vetoed" (the
+        version was vetoed after this approval, so the delivery is paused).
+        """
         @_builtins.property
         def at(self) -> _timestamp_pb2.Timestamp:
             """The date of the latest receipt, or the time of the approval if there is no receipt."""
