@@ -52,8 +52,6 @@ class OwnStop(Frozen):
     release: str | None = None
     action: Action | None = None
     signer: str | None = None
-    request: str | None = None
-    """For a rejection or a cancellation, the digest of the request that it answers."""
     at: datetime = field(default_factory=lambda: datetime.now(UTC))
 
     def opposes(self, request: Request) -> bool:
@@ -62,7 +60,7 @@ class OwnStop(Frozen):
         if self.kind is StopKind.REQUEST or not is_same_version:
             return False
 
-        is_own_new_request = request.signer == self.signer and request.digest != self.request
+        is_own_new_request = request.signer == self.signer and request.signed_at > self.at
         if self.kind is StopKind.CANCELLATION and is_own_new_request:
             return False
 
@@ -111,9 +109,7 @@ def remember_statement(home: AgentHome, statement: Statement, history: Replica) 
     else:
         return
 
-    stop = OwnStop(kind=kind, signer=statement.signer)
-    if isinstance(statement, Rejection):
-        stop = replace(stop, request=statement.request)
+    stop = OwnStop(kind=kind, signer=statement.signer, at=statement.signed_at)
     if subject is not None:
         stop = replace(stop, release=release_name(subject), action=subject.action)
     digest = statement.request if isinstance(statement, Approval) else statement.digest

@@ -11,7 +11,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.log_state import LogState
 from quorumseal.statements.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer, subject
+from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, sign, signer, subject
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, SETTINGS
 from tests.harness.keys import key
 
@@ -363,3 +363,15 @@ def test_the_json_of_a_reapproval_does_not_let_one_confirmed_revocation_speak_fo
     assert answer == {"done": True, "left_out": {}}
     refusal = people.refused("alice", "wait --confirmed --timeout 0 --json").json
     assert refusal["reason"] == "Your request to revoke widget@2.0 has not taken effect"
+
+
+def test_a_dropped_cancellation_objects_to_the_requesters_older_request(people: CliOrg) -> None:
+    withheld = people.org.draft()
+    retry = people.org.submit_request()
+    drop_rejection(people, "rita")
+    people.org.force("abort", {"ending": "void"}, retry)
+
+    people.org.submit(sign(withheld, "rita"))
+    people.org.approve(withheld)
+
+    assert "the request was APPROVED" in people.run("rita", "list").text
