@@ -92,8 +92,9 @@ def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_the
     assert "by name" in error_of(lambda: draft_edit(org, unblock=names("carol")))
 
     policy = draft_edit(org, unblock=fingerprints("carol carol/witness")).policy
-    assert unblocks_of(policy) == key_ids("carol carol/witness")
-    assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare")
+    assert unblocks_of(policy) == key_ids("carol")
+    # The policy cannot tell which key was on the agent's computer, so the agent key is revoked too.
+    assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare carol/witness")
 
 
 def test_a_later_theft_leaves_the_first_revocation_alone() -> None:

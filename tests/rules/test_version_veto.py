@@ -41,6 +41,7 @@ def test_both_forms_of_veto_are_listed_in_order() -> None:
     org.veto("carol")
 
     assert [veto.signer for veto in list_vetoes(org.store, "widget", "1.0")] == ["dan", "carol"]
+    assert list_vetoes(org.store, "widget", "1.0")[-1].at == org.now
 
 
 @pytest.mark.parametrize(

@@ -20,3 +20,7 @@ def test_a_duration_is_written_in_its_largest_exact_unit(text: str, written: str
 )
 def test_a_malformed_or_out_of_range_duration_is_refused(text: str) -> None:
     assert answer(read_duration, text) == MALFORMED
+
+
+def test_zero_needs_no_unit() -> None:
+    assert read_duration("0").total_seconds() == 0

@@ -29,6 +29,7 @@ VETO = "reject widget@1.0 --reason Malware. --yes"
 WAIT = "wait --confirmed --timeout 0"
 APPROVE = f"approve widget@1.0 {ARTIFACT}"
 OTHER_FILES = (subject(content=b"other"),)
+WITH_TARGETS: dict[str, object] = with_targets()
 WITHOUT_BOB = {"quorum": (need("engineering"), need("release"))}
 
 
@@ -168,7 +169,7 @@ def test_a_veto_for_an_unreachable_coordinator_outlives_its_request_and_policy(p
     assert not people.org.state.open_ceremonies
 
 
-@pytest.mark.policy(**with_targets())
+@pytest.mark.policy(**WITH_TARGETS)
 def test_a_saved_veto_does_not_stop_an_approved_release_but_warns_until_it_is_given_up(
     people: CliOrg,
 ) -> None:
@@ -198,7 +199,7 @@ def test_opposing_a_hold_does_not_veto_the_approved_release(people: CliOrg) -> N
     assert f"--request {hold.digest[7:19]}" in refusal.text
 
 
-@pytest.mark.policy(**with_targets())
+@pytest.mark.policy(**WITH_TARGETS)
 def test_a_veto_that_is_delayed_past_the_commit_pauses_the_release(people: CliOrg) -> None:
     org = people.org
     request = org.submit_request()
