@@ -72,7 +72,7 @@ def test_the_github_workflow_is_valid_and_its_build_gets_no_token(team: ProcessO
 @pytest.mark.parametrize("host", ["github.com", "gitlab.com"])
 def test_the_workflow_does_not_install_quorumseal_by_name(team: ProcessOrg, host: str) -> None:
     shown = team.run(OPERATOR, f"{INIT} --job {host}/acme/widget=7 --account alice=8").out
-    (install,) = (line for line in shown.splitlines() if "quorumseal[" in line)
+    (install,) = (line for line in shown.splitlines() if "pip" in line and "quorumseal" in line)
     assert '"quorumseal @ $SOURCE"' in install
     assert '"git+https://git.acme.example/quorumseal@COMMIT"' in shown
     assert "Quorumseal is not on PyPI yet" in " ".join(shown.split())

@@ -113,7 +113,7 @@ def test_join_archives_the_old_copy_and_keeps_warning_about_the_owners_lost_reje
     assert getattr(next(read_transfer_file(str(archive / "log.transfer"))), "entries", ()) == old_log.entries
     people.org.submit_request()
     refused = people.refused("carol", f"approve widget@1.0 {ARTIFACT} --yes")
-    assert "carol rejected these files" in refused.text
+    assert "carol rejected this version" in refused.text
 
 
 def test_until_the_new_log_starts_a_moved_agent_signs_only_the_proposal(people: CliOrg) -> None:

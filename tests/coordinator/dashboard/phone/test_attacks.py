@@ -274,13 +274,13 @@ def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneRelay, pho
 def test_rejecting_a_decoy_warns_that_a_similar_request_is_still_open(
     acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    real = acme.submit_request("break-glass", "7.0-RC")
-    decoy, twin = acme.submit_request(version="7.0-rc"), "Another request for widget 7.0-rc is open"
+    real = acme.submit_request(version="7.0-RC")  # A veto of only emergencies does not end this request.
+    decoy, twin = acme.submit_request("break-glass", "7.0-rc"), "Another request for widget 7.0-rc is open"
     phone.open(decoy)
     assert twin in phone.words
-    phone.tap("Reject…", "You cannot undo a rejection")
+    phone.tap("Veto…", "You cannot undo a rejection")
     phone.write("No.")
-    phone.tap("Reject", "You sent your rejection")
+    phone.tap("Veto", "You sent your rejection")
     assert twin in phone.words
     phone.open(real)
     assert "Another request" not in phone.words
