@@ -23,7 +23,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.vetoes import omitted_vetoes
+from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import GoAhead, Unreadable
@@ -117,7 +117,8 @@ class ReleaseEvents:
 
     def _late_veto_notice(self) -> Notification:
         """Tell everyone that a vetoed release still verifies, because suspending it takes a quorum."""
-        first_veto = omitted_vetoes(self._ceremony.request, self._history)[0]
+        state = self._state
+        first_veto = late_vetoes(self._ceremony.request, self._history, state.policy, state.distrusted)[0]
         notice = self._status_notice(
             "vetoed",
             f"Vetoed after its approval: {self._name}",

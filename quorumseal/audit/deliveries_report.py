@@ -16,7 +16,8 @@ from quorumseal.record.timeline import receipt_text
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import revocations_of
-from quorumseal.replay.vetoes import omitted_vetoes
+from quorumseal.replay.policy_lookup import policy_with_digest
+from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.delivery import STILL_AT_TARGET, deliveries_of
 from quorumseal.rules.release_validity import applicable_revocations
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
@@ -65,7 +66,13 @@ def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) -
 def _was_vetoed(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) -> bool:
     """Return whether the log already had a veto that the release omits when it recorded a receipt."""
     (logged,) = audit.store.find(index_keys.statement(receipt.digest))
-    vetoes = omitted_vetoes(ceremony.request, audit.store)
+    policy = policy_with_digest(audit.store, logged.entry.policy)
+    distrusted = {key.id for key in policy.revoked_keys}
+    for key in policy.keys:
+        if audit.store.find(index_keys.blocked(key.id), before=logged.position):
+            distrusted.add(key.id)
+
+    vetoes = late_vetoes(ceremony.request, audit.store, policy, distrusted)
     return any(veto.stored.position < logged.position for veto in vetoes)
 
 

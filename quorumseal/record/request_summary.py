@@ -9,7 +9,7 @@ from functools import cache
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Approval, Decision, Request
+from quorumseal.kernel.statements import Approval, Decision
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
@@ -18,7 +18,7 @@ from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.escalation import find_partner
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.vetoes import list_vetoes, omitted_vetoes, rejecters_of, veto_applies
+from quorumseal.replay.vetoes import late_vetoes, list_vetoes, omitted_vetoes, rejecters_of, veto_applies
 from quorumseal.rules.deadlines import commit_cutoff, commits_at
 from quorumseal.rules.delivery import predict_emergency
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
@@ -202,7 +202,7 @@ def record_requests(
             tally, invited = count(ceremony, ceremony.policy, void), {}
         is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
         partner = find_partner(ceremony_state, ceremonies) if request.action is Action.BREAK_GLASS else None
-        vetoed_by, overrides = _sort_vetoers(request, history)
+        vetoed_by, overrides = _sort_vetoers(ceremony_state, state, history)
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
@@ -236,12 +236,18 @@ def record_requests(
         )
 
 
-def _sort_vetoers(request: Request, history: LogHistory) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the signers of the vetoes that a request omits, and the signers of those that it lists."""
-    omitted = {veto.digest: veto.signer for veto in omitted_vetoes(request, history)}
+def _sort_vetoers(
+    ceremony: CeremonyState, state: LogState, history: LogHistory
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the signers of the vetoes that stop a request, and the signers of those that it lists."""
+    request = ceremony.request
+    omitted = omitted_vetoes(request, history)
     vetoes = list_vetoes(history, request.product, request.version)
-    listed = {veto.signer for veto in vetoes if veto_applies(veto, request) and veto.digest not in omitted}
-    return tuple(sorted(set(omitted.values()))), tuple(sorted(listed))
+    overridden = {veto.signer for veto in vetoes if veto_applies(veto, request) and veto not in omitted}
+
+    if ceremony.is_committed:
+        omitted = late_vetoes(request, history, state.policy, state.distrusted)
+    return tuple(sorted({veto.signer for veto in omitted})), tuple(sorted(overridden))
 
 
 def _ratifies(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:

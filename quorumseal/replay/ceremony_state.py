@@ -244,6 +244,11 @@ def ceremonies_of(history: LogHistory, product: str, version: str) -> list[Cerem
     return find_ceremonies(history, index_keys.requests(product, version))
 
 
+def ceremonies_in_any_case(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
+    """Return all ceremonies that a veto of a version concerns, oldest first."""
+    return find_ceremonies(history, index_keys.requests_in_any_case(product, version))
+
+
 def find_ceremonies(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
     """Return the ceremonies of the request or commit entries that have an index key, oldest first."""
     found = history.find(label, newest=newest)

@@ -15,12 +15,14 @@ The note is read even if the other notes are unreadable, so that all versions ac
 
 from collections.abc import Sequence, Set
 
-from quorumseal.kernel.policy import Action
+from quorumseal.frozen import replace
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.tally import count
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, requester_keys
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.vetoes import rejecters_of
+from quorumseal.replay.vetoes import may_pause, rejecters_of
 
 
 def has_link(request: Request) -> bool:
@@ -73,11 +75,36 @@ def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -
         history: The entries of the log.
         distrusted: The IDs of the keys that are blocked or revoked.
     """
-    if not (regulars := _find_regulars(request, history)):
+    regulars = [regular.ceremony for regular in _find_regulars(request, history)]
+    return _is_called_off_by(regulars, request, distrusted)
+
+
+def is_delivery_called_off(
+    approved: Request, history: LogHistory, policy: Policy, distrusted: Set[str]
+) -> bool:
+    """Apply ``is_called_off`` after the approval.
+
+    The requester's cancellation is final. Anyone else's objection counts only while it ``may_pause``.
+    """
+    regulars = []
+    for regular in _find_regulars(approved, history):
+        decisions = tuple(
+            signed
+            for signed in regular.decisions
+            if signed.decision.signer in regular.request.requesters
+            or may_pause(signed.decision.signer, signed.key, policy, distrusted)
+        )
+        regulars.append(replace(regular.ceremony, decisions=decisions))
+    return _is_called_off_by(regulars, approved, distrusted)
+
+
+def _is_called_off_by(regulars: Sequence[Ceremony], request: Request, distrusted: Set[str]) -> bool:
+    if not regulars:
         return has_link(request)
-    tallies = (count(ceremony.ceremony, ceremony.policy) for ceremony in regulars)
+
+    tallies = (count(ceremony, ceremony.policy) for ceremony in regulars)
     is_stopped = any(tally.canceled_by or tally.vetoed_by or not tally.request_is_valid for tally in tallies)
-    return is_stopped or bool(requester_keys(regulars[0].ceremony) & distrusted)
+    return is_stopped or bool(requester_keys(regulars[0]) & distrusted)
 
 
 def stops_emergency(regular: Request, emergency: Request, history: LogHistory) -> bool:

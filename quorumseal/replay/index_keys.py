@@ -46,6 +46,11 @@ def requests(product: str, version: str) -> str:
     return f"requests {product} {version}"
 
 
+def requests_in_any_case(product: str, version: str) -> str:
+    """Return the key for the requests that a veto of a version concerns, whatever their letter case is."""
+    return f"requests in any case {product} {version.lower()}"
+
+
 def vetoes(action: str, product: str, version: str) -> str:
     """Return the key for the vetoes of one action on a version. Like ``released``, it ignores letter case."""
     return f"vetoes {action} {product} {version.lower()}"

@@ -60,7 +60,7 @@ from quorumseal.replay.policy_lookup import (
 from quorumseal.replay.seals import has_seal, is_cosignature, is_effective, seal_at
 from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
 from quorumseal.replay.stops import LaggingAgent, Shortfall, StopTracker, cosigners_of
-from quorumseal.replay.vetoes import check_veto, check_vetoes, is_veto, read_veto
+from quorumseal.replay.vetoes import check_veto, check_vetoes, is_veto
 from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable, Veto
 from quorumseal.statements.policy_settings import (
     PolicySettings,
@@ -357,7 +357,8 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
     else:
         ceremony_state = CeremonyState.of(ceremony, logged)
         version = index_keys.requests(request.product, request.version)
-        labels += [index_keys.statement(digest), version]
+        any_case = index_keys.requests_in_any_case(request.product, request.version)
+        labels += [index_keys.statement(digest), version, any_case]
         if request.action is Action.BREAK_GLASS:
             labels.append(index_keys.BREAK_GLASS_REQUESTS)
         if not history.find(version, newest=1):
@@ -369,11 +370,12 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
 def _veto_labels(vetoed: Request | Veto, history: LogHistory) -> list[str]:
     """Index a veto by its version, and by the files that were requested since the previous such veto."""
     version_label = index_keys.vetoes(vetoed.action, vetoed.product, vetoed.version)
-    earlier = (read_veto(stored, history) for stored in find_backward(history, version_label))
-    start = next((veto.stored.position for veto in earlier if veto.version == vetoed.version), -1)
+    previous = history.find(version_label, newest=1)
+    start = previous[0].position if previous else -1
 
     hashes: set[bytes] = set()
-    for stored in find_backward(history, index_keys.requests(vetoed.product, vetoed.version), after=start):
+    requests_label = index_keys.requests_in_any_case(vetoed.product, vetoed.version)
+    for stored in find_backward(history, requests_label, after=start):
         hashes.update(file.digest.sha256 for file in request_in(stored).artifacts)
 
     file_labels = [index_keys.vetoed_file(vetoed.product, sha256) for sha256 in sorted(hashes)]

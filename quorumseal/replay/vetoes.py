@@ -11,6 +11,9 @@ deflect it with a decoy, or prevent it with an invented ending. It could also co
 without the veto, and copy them behind the veto. Rule 2 prevents that: if their request omits the veto,
 readers of the real log refuse its commit entry, and if it lists the veto, approvers on the branch refuse it.
 
+A veto that precedes the approval outlives its key. One that follows the approval has only the power of a
+request for a hold: it pauses the release until its key is blocked, or its signer is removed.
+
 A veto has two forms. The agent signs a ``Veto``. A phone can sign only decisions, so a rejection in a veto
 role is a veto too, unless it has the note ``cancels``. It does not matter whether its signer is a requester,
 because the coordinator can name anyone as the requester of a CI job. ``LoggedVeto`` hides the difference.
@@ -18,7 +21,7 @@ because the coordinator can name anyone as the requester of a CI job. ``LoggedVe
 Both notes are read even if the other notes are unreadable, so that all versions accept the same logs.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from datetime import datetime
 
 from quorumseal.errors import require
@@ -33,6 +36,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.policy_lookup import policy_with_digest
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.notes import DecisionNotes, Veto, decision_notes
 
@@ -102,6 +106,28 @@ def omitted_vetoes(request: Request, history: LogHistory) -> list[LoggedVeto]:
     entries = _find_entries(history, request.action, request.product, request.version)
     vetoes = (read_veto(stored, history) for stored in entries)
     return [veto for veto in vetoes if veto.digest not in listed]
+
+
+def late_vetoes(
+    approved: Request, history: LogHistory, policy: Policy, distrusted: Set[str]
+) -> list[LoggedVeto]:
+    """Return the vetoes that followed a request's approval, and that still pause its delivery and signing."""
+    standing = []
+    for veto in omitted_vetoes(approved, history):
+        entry = veto.stored.entry
+        signatures = policy_with_digest(history, entry.policy).signers_of(read_body(entry, Envelope))
+        if any(may_pause(veto.signer, signature.key, policy, distrusted) for signature in signatures):
+            standing.append(veto)
+    return standing
+
+
+def may_pause(name: str, key: Key, policy: Policy, distrusted: Set[str]) -> bool:
+    """Return whether one signer's earlier objection can still hold up a release that a quorum has approved.
+
+    Blocking a stolen key, or removing its owner, ends every such pause. Rotating the key does not.
+    """
+    is_member = any(signer.name == name for signer in policy.signers)
+    return is_member and key.id not in distrusted
 
 
 def may_veto(policy: Policy, name: str, key: Key, action: Action, product: str) -> bool:

@@ -81,13 +81,15 @@ def run(options: Options) -> int:
         else:
             (named,) = context.choose_group(release, options.request)
             drafts = [_object_to_request(context.agent, named, reason)]
-        had_open_request = bool(context.open_groups(release))
+        open_actions = {
+            ceremony.request.action for group in context.open_groups(release) for ceremony in group
+        }
 
         logged = sign_objections(context, options, drafts, reason)
 
         result = describe_signed(context.agent, drafts)
-        if logged and options.request is None and not had_open_request:
-            _check_veto_is_enough(context, release, result)
+        if logged and options.request is None and Action.RELEASE not in open_actions:
+            _check_objection_is_enough(context, release, result)
         return context.finish(release, result, objections=logged)
 
 
@@ -129,7 +131,7 @@ def _object_to_request(agent: Agent, named: CeremonyState, reason: Attachment) -
 def _reject(agent: Agent, ceremony: CeremonyState, reason: Attachment) -> Rejection:
     """Return the rejection of one request, which is a cancellation if the request is the signer's own."""
     is_own = agent.settings.name in ceremony.request.requesters
-    return draft_rejection(agent, ceremony, reason, cancels=is_own)
+    return draft_rejection(agent, ceremony.request, reason, cancels=is_own)
 
 
 def _reject_each(
@@ -151,8 +153,8 @@ def _reject_each(
     return rejections, refusals
 
 
-def _check_veto_is_enough(context: CommandContext, release: ReleaseId, result: str) -> None:
-    """Fail if a veto that met no open request may have missed what its signer meant. It stays in the log."""
+def _check_objection_is_enough(context: CommandContext, release: ReleaseId, result: str) -> None:
+    """Fail if a logged objection that met no open regular request may have missed what its signer meant."""
     if not context.agent.ceremonies(*release):
         reason = f"{result} However, no one has requested that version"
         next_step = (
@@ -161,6 +163,6 @@ def _check_veto_is_enough(context: CommandContext, release: ReleaseId, result: s
         raise UserFacingError("release.unknown", reason, next_step, command=context.command("list"))
 
     if not has_veto(context.agent, Action.RELEASE, release.product):
-        reason = f"{result} However, no request was open, so you have not rejected a regular release"
+        reason = f"{result} However, no regular request was open, so you have not rejected a regular release"
         command = context.command(f"show {release.argument}")
         raise UserFacingError("ceremony.ended", reason, "To see the release's status, run:", command=command)

@@ -21,7 +21,7 @@ from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Req
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
-from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.ceremony_state import ceremonies_in_any_case
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.statement_checks import is_logged, read_statement
 from quorumseal.rpc.transport import Transport
@@ -30,7 +30,14 @@ from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Objection, Receipt, Veto, attachments_of
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
-from signer_agent.replica.own_stops import find_own_stop, forget_command, remember_statement, stop_file
+from signer_agent.replica.own_stops import (
+    SavedStatement,
+    find_own_stop,
+    forget_command,
+    read_stops,
+    remember_statement,
+    stop_file,
+)
 from signer_agent.replica.replica import Replica
 
 
@@ -58,15 +65,33 @@ class Outbox:
     def __init__(self, replica: Replica, warn: Warn) -> None:
         self._replica, self._database, self._warn = replica, replica.database, warn
 
-    def add(self, envelope: Envelope, attachments: Sequence[Attachment]) -> OutboxItem:
-        """Save a statement and its attachments to disk. Call this method before sending the statement."""
+    def add(
+        self, envelope: Envelope, attachments: Sequence[Attachment], *, about: Request | None = None
+    ) -> OutboxItem:
+        """Save a statement and its attachments to disk. Call this method before sending the statement.
+
+        For a decision on a request that is not in the log, ``about`` is that request.
+        """
         item = OutboxItem(envelope=envelope, statement=read_statement(envelope.payload))
-        remember_statement(self._database.home, item.statement, self._replica)
-        row = item.statement.digest, canonical_json(envelope.to_json())
-        with self._database.writing():
-            self._replica.attachments.store(attachments)
-            self._database.run("INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)", *row)
+        saved = SavedStatement(
+            envelope=canonical_json(envelope.to_json()),
+            attachments=tuple(attachment.data for attachment in attachments),
+        )
+        remember_statement(self._database.home, item.statement, self._replica, about=about, saved=saved)
+        self._store(item.statement.digest, saved)
         return item
+
+    def restore_objections(self) -> None:
+        """Put the remembered objections into a new replica, so that deleting a replica loses none of them."""
+        for digest, stop in read_stops(self._database.home):
+            if stop.saved is not None:
+                self._store(digest, stop.saved)
+
+    def _store(self, digest: str, saved: SavedStatement) -> None:
+        with self._database.writing():
+            self._replica.attachments.store(Attachment(data=data) for data in saved.attachments)
+            query = "INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)"
+            self._database.run(query, digest, saved.envelope)
 
     def unlogged(self) -> list[OutboxItem]:
         """Return the statements that are not in the log, oldest first, and remove all logged ones."""
@@ -146,7 +171,7 @@ class Outbox:
 
         product, _, version = stop.release.partition("@")
         live = live_releases(product, version, state, self._replica, at=at)
-        ceremonies = ceremonies_of(self._replica, product, version)
+        ceremonies = ceremonies_in_any_case(self._replica, product, version)
         opposed = [ceremony for ceremony in ceremonies if stop.opposes(ceremony.request)]
         for ceremony in opposed:
             is_approved_stop = ceremony.is_committed and not ceremony.request.action.releases

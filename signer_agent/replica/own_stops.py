@@ -26,7 +26,7 @@ from quorumseal.replay.ceremony_state import load_ceremony, release_name, reques
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.vetoes import is_cancellation
 from quorumseal.rules.termination import find_covering_stop
-from quorumseal.statements.notes import Veto
+from quorumseal.statements.notes import Objection, Veto
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -45,6 +45,13 @@ class StopKind(StrEnum):
     POLICY = "policy"
 
 
+class SavedStatement(Frozen):
+    """Everything that is needed to send a statement again."""
+
+    envelope: bytes
+    attachments: tuple[bytes, ...]
+
+
 class OwnStop(Frozen):
     """A remembered stop. Its release and its action are unknown if its request was not in the log."""
 
@@ -53,6 +60,8 @@ class OwnStop(Frozen):
     action: Action | None = None
     signer: str | None = None
     at: datetime = field(default_factory=lambda: datetime.now(UTC))
+    saved: SavedStatement | None = None
+    """The signed statement, if this is an objection."""
 
     def opposes(self, request: Request) -> bool:
         """Return whether this objects to the same thing that a request asks for, whatever its files are."""
@@ -94,9 +103,16 @@ def remember_stop(home: AgentHome, digest: str, stop: OwnStop) -> None:
     replace_file(str(stop_file(home, digest)), msgspec.json.encode(stop))
 
 
-def remember_statement(home: AgentHome, statement: Statement, history: Replica) -> None:
+def remember_statement(
+    home: AgentHome,
+    statement: Statement,
+    history: Replica,
+    *,
+    about: Request | None = None,
+    saved: SavedStatement | None = None,
+) -> None:
     """Record a statement if it is an objection, or if it requests or approves a hold or revocation."""
-    subject = _find_subject(statement, history)
+    subject = about or _find_subject(statement, history)
     if isinstance(statement, Veto):
         kind = StopKind.VETO
     elif isinstance(statement, Rejection):
@@ -113,6 +129,9 @@ def remember_statement(home: AgentHome, statement: Statement, history: Replica) 
     if subject is not None:
         stop = replace(stop, release=release_name(subject), action=subject.action)
     digest = statement.request if isinstance(statement, Approval) else statement.digest
+    if isinstance(statement, Objection):
+        # A statement that is sent again comes without its attachments, so the first record is the best.
+        stop = find_own_stop(home, digest) or replace(stop, saved=saved)
     remember_stop(home, digest, stop)
 
 
@@ -142,7 +161,7 @@ def find_own_stop(home: AgentHome, digest: str) -> OwnStop | None:
 def list_own_stops(home: AgentHome, history: LogHistory) -> dict[str, OwnStop]:
     """Return the remembered stops by digest, except for unknown requests that turned out to be releases."""
     stops = {}
-    for digest, stop in _read_stops(home):
+    for digest, stop in read_stops(home):
         entries = history.find(index_keys.ceremony(digest))
         is_release = bool(entries) and request_in(entries[0]).action.releases
         if not is_release:
@@ -150,7 +169,8 @@ def list_own_stops(home: AgentHome, history: LogHistory) -> dict[str, OwnStop]:
     return stops
 
 
-def _read_stops(home: AgentHome) -> Iterator[tuple[str, OwnStop]]:
+def read_stops(home: AgentHome) -> Iterator[tuple[str, OwnStop]]:
+    """Yield each remembered stop with its digest."""
     for file in sorted(home.stops_directory.glob("[!.]*")):
         digest = f"sha256:{file.name}"
         if stop := find_own_stop(home, digest):
@@ -171,7 +191,7 @@ def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
 
 def find_lost_objection(home: AgentHome, request: Request, history: LogHistory) -> Path | None:
     """Return the file of an objection to a request's version that the owner sent, and that the log lacks."""
-    for digest, stop in _read_stops(home):
+    for digest, stop in read_stops(home):
         if stop.opposes(request) and not history.find(index_keys.statement(digest)):
             return stop_file(home, digest)
     return None

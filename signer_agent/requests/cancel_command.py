@@ -2,14 +2,18 @@
 """Implements ``quorumseal cancel``, which ends an open request without vetoing its version.
 
 A cancellation is a rejection with the note ``cancels``. The command signs one for an open request, or fails.
+A request that the coordinator has kept out of the log counts as open, because colleagues may be seeing it.
 """
 
 from argparse import ArgumentParser
-from typing import Final
+from typing import Final, NoReturn
 
+from quorumseal.cli.prompts import confirm
 from quorumseal.errors import UserFacingError
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import escalates
+from quorumseal.statements.attachments import Attachment
 from signer_agent.releases.command_context import (
     CommandContext,
     StatementOptions,
@@ -17,7 +21,9 @@ from signer_agent.releases.command_context import (
     open_context,
 )
 from signer_agent.releases.release_argument import (
+    ReleaseId,
     add_release_argument,
+    describe_request,
     request_option,
     select_by_prefix,
     select_only_group,
@@ -30,7 +36,7 @@ from signer_agent.review.objections import (
     no_open_release_error,
     sign_objections,
 )
-from signer_agent.signing.statements import attach_text, read_text
+from signer_agent.signing.statements import attach_text, read_text, sign_draft
 
 ABOUT: Final = """\
 Cancel a request that you made, or that a CI job made on your behalf. If your
@@ -56,17 +62,62 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     reason = attach_text(options.reason)
 
-    with open_context(options) as context:
+    with open_context(options, needs_coordinator=False) as context:
+        if unlogged := _find_unlogged_requests(context, options):
+            _cancel_unlogged(context, options, unlogged, reason)
+
         meant = _find_meant_requests(context, options)
         cancelable = _choose_cancelable(context, options, meant)
 
         # Canceling a regular request also ends its emergencies, so those need no cancellation of their own.
         first = cancelable[0].request
         chosen = [ceremony for ceremony in cancelable if not escalates(ceremony.request, first)]
-        drafts = [draft_rejection(context.agent, ceremony, reason, cancels=True) for ceremony in chosen]
+        drafts = [
+            draft_rejection(context.agent, ceremony.request, reason, cancels=True) for ceremony in chosen
+        ]
 
         logged = sign_objections(context, options, drafts, reason)
         return context.finish(options.release, describe_signed(context.agent, drafts), objections=logged)
+
+
+def _find_unlogged_requests(context: CommandContext, options: Options) -> list[Request]:
+    """Return the signer's requests to release this version that the log lacks, and that are not canceled."""
+    if options.request is not None:
+        return []
+
+    statements = [item.statement for item in context.agent.outbox.unlogged()]
+    canceled = {statement.request for statement in statements if isinstance(statement, Rejection)}
+    requests = [statement for statement in statements if isinstance(statement, Request)]
+    return [
+        request
+        for request in requests
+        if ReleaseId.of(request) == options.release
+        and request.action.releases
+        and request.digest not in canceled
+    ]
+
+
+def _cancel_unlogged(
+    context: CommandContext, options: Options, requests: list[Request], reason: Attachment | None
+) -> NoReturn:
+    """Save cancellations that follow their requests into the log, and fail because none is logged yet."""
+    agent = context.agent
+    context.screen.line(f"Cancel your request for {options.release}, which is not in the log yet?")
+    confirm(yes=options.yes)
+
+    attachments = [reason] if reason else []
+    for request in requests:
+        cancellation = draft_rejection(agent, request, reason, cancels=True)
+        agent.outbox.add(sign_draft(agent, cancellation), attachments, about=request)
+
+    error = UserFacingError(
+        "log.withheld",
+        f"Your cancellation of {options.release} is saved, but it cannot be logged before its request",
+        "Your next command resends both. To see which requests are then open, run:",
+        command=context.command("list"),
+    )
+    error.warnings = ("The release can still ship. Tell your colleagues directly.",)
+    raise error
 
 
 def _find_meant_requests(context: CommandContext, options: Options) -> list[CeremonyState]:
@@ -83,6 +134,8 @@ def _find_meant_requests(context: CommandContext, options: Options) -> list[Cere
     # Any request that is still open is a hold or a revocation.
     for ceremony in context.ceremonies(release):
         if not ceremony.ending and context.name in ceremony.request.requesters:
+            if options.yes:  # The script may have meant a release, which was approved in the meantime.
+                raise context.unnamed_error(ceremony, f"cancel {describe_request(ceremony.request)}")
             return [ceremony]
     raise no_open_release_error(context, release)
 

@@ -172,7 +172,7 @@ def cancel_replaced(agent: Agent, params: RequestParams) -> None:
     """Cancel the signer's own open requests that a new request replaces."""
     for ceremony in params.replaces:
         if agent.is_open(ceremony.request):
-            sign_and_send(agent, draft_rejection(agent, ceremony, None, cancels=True))
+            sign_and_send(agent, draft_rejection(agent, ceremony.request, None, cancels=True))
 
 
 def obtain_own_consent(

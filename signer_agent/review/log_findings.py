@@ -62,6 +62,8 @@ class RequestContext(Frozen):
     """For a revocation or hold, the other released versions that contain any of the same files."""
     vetoes: tuple[LoggedVeto, ...] = ()
     """The vetoes of this version, including those of only its emergencies, oldest first."""
+    vetoed_ceremonies: tuple[CeremonyState, ...] = ()
+    """If there is a veto, all requests for this version in any letter case."""
     vetoed_versions: tuple[str, ...] = ()
     """The other versions for which one of the same files was vetoed."""
     unlogged_objector: str | None = None
@@ -172,7 +174,9 @@ def _was_requested_before(veto: LoggedVeto, request: Request, context: RequestCo
     """Return whether any file of a request was already part of a request when a veto was logged."""
     hashes = {file.digest for file in request.artifacts}
     earlier = (
-        ceremony for ceremony in context.ceremonies if ceremony.chain[0].position < veto.stored.position
+        ceremony
+        for ceremony in context.vetoed_ceremonies
+        if ceremony.chain[0].position < veto.stored.position
     )
     return any(file.digest in hashes for ceremony in earlier for file in ceremony.request.artifacts)
 

@@ -13,9 +13,8 @@ from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Rejection
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.vetoes import may_veto
 from quorumseal.statements.attachments import Attachment
@@ -51,16 +50,14 @@ def draft_veto(agent: Agent, release: ReleaseId, action: Action, reason: Attachm
     )
 
 
-def draft_rejection(
-    agent: Agent, ceremony: CeremonyState, reason: Attachment | None, *, cancels: bool
-) -> Rejection:
+def draft_rejection(agent: Agent, request: Request, reason: Attachment | None, *, cancels: bool) -> Rejection:
     """Return an unsigned rejection of one request. With ``cancels``, it never counts as a veto."""
     name = agent.settings.name
     notes = DecisionNotes(reason=reason.digest if reason else None, cancels=cancels or None)
     return Rejection(
         signer=name,
         signed_at=now(),
-        request=ceremony.request.digest,
+        request=request.digest,
         roles=agent.state.policy.roles_held(name, agent.listed_key()),
         notes=notes.to_json(),
     )

@@ -139,7 +139,7 @@ def test_reject_fails_if_the_coordinator_logs_only_one_of_two_rejections(
     takes = [team.link.take_now, team.link.take_now]
     takes[dropped] = lambda envelope: None  # noqa: ARG005
     team.link.take = lambda envelope: takes.pop(0)(envelope)
-    assert "Do NOT rely on your rejection" in team.run("carol", f"{REJECT} --yes", exit_code=3).text
+    assert "Do NOT rely on it" in team.run("carol", f"{REJECT} --yes", exit_code=3).text
 
 
 def test_an_earlier_veto_is_not_reported_as_a_success_while_a_new_request_may_be_hidden(

@@ -171,7 +171,7 @@ def skip_the_veto_window(patch: pytest.MonkeyPatch) -> None:
 
 def deliver_called_off_emergencies(patch: pytest.MonkeyPatch) -> None:
     """The publisher delivers a committed emergency, whatever has happened to its regular request."""
-    patch.setattr(delivery, "is_called_off", lambda *_: False)
+    patch.setattr(delivery, "is_delivery_called_off", lambda *_: False)
 
 
 REVERTS: Final[dict[str, Revert]] = {

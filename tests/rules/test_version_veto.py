@@ -16,7 +16,7 @@ from quorumseal.rules.termination import with_signed_end
 from tests.harness.agents import branch_of, code_of
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.rules.delivery_helpers import status, with_targets
+from tests.rules.delivery_helpers import SIGNERS, status, with_targets
 
 
 def signed_end(org: InMemoryOrg, request: Request) -> EndReason | None:
@@ -192,3 +192,47 @@ def test_another_letter_case_does_not_evade_a_veto() -> None:
 
     assert not org.state.open_ceremonies
     assert signed_end(org, request) is EndReason.REJECTED
+
+
+@pytest.mark.parametrize("form", ["veto", "rejection"])
+def test_blocking_a_key_ends_the_pause_that_its_veto_of_a_ratification_caused(form: str) -> None:
+    org = InMemoryOrg(**with_targets(break_glass=True))
+    regular = org.submit_request()
+    emergency = org.approve(org.escalate(regular, "rita"))
+    org.wait(org.settings.veto_window)
+    org.cosign_checkpoint()
+
+    if form == "veto":
+        org.veto("dan")
+    else:
+        org.reject(regular, "dan")
+    assert status(org, emergency) == "paused vetoed"
+
+    org.block("dan", "alice bob")
+    assert status(org, emergency) == "pending due"
+    assert org.record().late_vetoers == ()
+
+
+def test_a_late_veto_outlives_a_policy_change_but_not_the_removal_of_its_signer() -> None:
+    org = InMemoryOrg(**with_targets())
+    release = org.release()
+    org.force("note", org.signed_veto("dan").to_json())
+
+    org.change()
+    assert status(org, release) == "paused vetoed"
+
+    org.change_by_newer_version(signers=tuple(signer for signer in SIGNERS if signer.name != "dan"))
+    assert status(org, release) == "needs-publish policy-changed"
+
+
+def test_blocking_a_key_ends_neither_its_timely_veto_nor_a_colleagues_late_one() -> None:
+    org = InMemoryOrg(**with_targets())
+    release = org.release()
+    waiting = org.submit_request(version="2.0")
+    org.force("note", org.signed_veto("carol").to_json())
+    org.force("note", org.signed_veto("dan", version="2.0").to_json())
+
+    org.block("dan", "alice bob")
+
+    assert status(org, release) == "paused vetoed"
+    assert signed_end(org, waiting) is EndReason.REJECTED

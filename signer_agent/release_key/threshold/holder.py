@@ -28,7 +28,7 @@ from quorumseal.release_key.signatures import certificate_message, messages_of
 from quorumseal.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign, find_release_key
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import find_witnessed_status
-from quorumseal.replay.vetoes import lists_vetoes
+from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import ThresholdKey, agent_keys_of, threshold_keys_of
@@ -132,7 +132,8 @@ class KeyShareHolder:
         )
         if file := find_lost_objection(self._agent.home, release.request, history):
             raise QuorumsealError("share.rejected", file=str(file))
-        require(lists_vetoes(release.request, history), "share.release_invalid")
+        vetoes = late_vetoes(release.request, history, state.policy, state.distrusted)
+        require(not vetoes, "share.release_invalid")
         check_may_sign(public, release.ceremony, state.policy, for_demo=share.is_demo)
         check_accepted(release.ceremony, policies, state.blocked)
         # Without a recent status, the coordinator could be hiding a revocation of any age.

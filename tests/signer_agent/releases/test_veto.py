@@ -257,3 +257,58 @@ def test_a_rebuilder_approves_a_vetoed_version_only_if_a_person_must_too(
         return org.submit_request("bob")
 
     assert approves(tmp_path, request_after_veto) is needs_person
+
+
+def test_unchanged_files_are_critical_in_another_letter_case(people: CliOrg) -> None:
+    people.org.submit_request(version="1.0-RC1", artifacts=(subject(),))
+    people.run("dan", "reject widget@1.0-RC1 --reason Malware. --yes")
+    people.org.submit_request(version="1.0-rc1", artifacts=(subject(),))
+
+    refusal = people.refused("alice", f"approve widget@1.0-rc1 {ARTIFACT} --yes")
+
+    assert "some of these files have not changed since" in refusal.text
+
+
+def test_an_unsent_veto_and_its_reason_outlive_the_replica(people: CliOrg) -> None:
+    people.org.submit_request()
+    people.run("dan", "list")
+    people.link.is_down = True
+    people.run("dan", VETO, exit_code=7)
+    people.link.is_down = False
+
+    for file in people.agent_factory.home("dan").directory.glob("replica.sqlite*"):
+        file.unlink()
+    people.run("dan", "list")
+
+    assert "Malware." in people.run("rita", "show widget@1.0").text
+
+
+def test_vetoing_only_the_emergency_is_no_success_if_the_regular_request_was_aborted(people: CliOrg) -> None:
+    regular = people.org.submit_request()
+    people.org.escalate(regular)
+    people.org.force("abort", {"ending": "superseded"}, regular)
+
+    result = people.run("bob", VETO, exit_code=3)
+
+    assert "you have not rejected a regular release" in result.text
+
+
+def test_a_script_cancels_a_hold_only_if_it_names_the_request(people: CliOrg) -> None:
+    people.org.release()
+    people.org.submit_request("rita", "hold")
+
+    refusal = people.refused("rita", "cancel widget@1.0 --yes", exit_code=2)
+    people.paste("rita", refusal)
+
+    assert not people.org.state.open_ceremonies
+
+
+def test_a_request_that_is_kept_out_of_the_log_can_be_canceled(people: CliOrg) -> None:
+    people.link.take = lambda _: None
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+
+    assert "is saved" in people.run("rita", "cancel widget@1.0 --yes", exit_code=3).text
+
+    people.link.take = people.link.take_now
+    people.run("rita", "list")
+    assert people.ceremony_states()[0].ending == "cancelled"
