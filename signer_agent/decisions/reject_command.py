@@ -13,6 +13,9 @@ A veto does not depend on which requests are open, because the coordinator decid
 the coordinator is unreachable or the version is unknown. It is refused only if it ``is_too_late``, which
 means that no request that it opposes is open, and the version has a regular release (or, for a veto of
 emergencies, any release). An open hold or revocation changes nothing, and only ``--request`` opposes one.
+
+Without a veto on regular releases, objecting to a ratification needs ``--request`` too. If the command may
+have missed what its user meant, it fails although its objection stays in the log.
 """
 
 from argparse import ArgumentParser

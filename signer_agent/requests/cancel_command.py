@@ -64,12 +64,12 @@ def run(options: Options) -> int:
 
     with open_context(options, needs_coordinator=False) as context:
         if unlogged := _find_unlogged_requests(context, options):
-            _cancel_unlogged(context, options, unlogged, reason)
+            _cancel_unlogged_and_fail(context, options, unlogged, reason)
 
         meant = _find_meant_requests(context, options)
         cancelable = _choose_cancelable(context, options, meant)
 
-        # Canceling a regular request also ends its emergencies, so those need no cancellation of their own.
+        # A regular request precedes its emergencies. Canceling it ends those too, so they need no statement.
         first = cancelable[0].request
         chosen = [ceremony for ceremony in cancelable if not escalates(ceremony.request, first)]
         drafts = [
@@ -97,7 +97,7 @@ def _find_unlogged_requests(context: CommandContext, options: Options) -> list[R
     ]
 
 
-def _cancel_unlogged(
+def _cancel_unlogged_and_fail(
     context: CommandContext, options: Options, requests: list[Request], reason: Attachment | None
 ) -> NoReturn:
     """Save cancellations that follow their requests into the log, and fail because none is logged yet."""
