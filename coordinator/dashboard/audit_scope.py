@@ -43,10 +43,12 @@ class DashboardScope(AuditScope):
 
         names += vetoed
         names += ((request.product, request.version) for request in self._with_revoked_files())
-        requests = (stored for name in {*names} for stored in self.store.find(index_keys.requests(*name)))
+        versions = {(product, version.lower()) for product, version in names}
+        request_labels = (index_keys.requests_in_any_case(*version) for version in versions)
+        requests = (stored for label in request_labels for stored in self.store.find(label))
         labels = (index_keys.ceremony(stored.entry.ceremony or "") for stored in requests)
         entries = [stored for label in labels for stored in self.store.find(label) if stored.entry.ceremony]
-        for product, version in set(names):
+        for product, version in versions:
             vetoes = list_vetoes(self.store, product, version)
             entries += [veto.stored for veto in vetoes if veto.stored.entry.type is EntryType.NOTE]
 

@@ -35,7 +35,12 @@ from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies
+from quorumseal.replay.ceremony_state import (
+    CeremonyState,
+    ceremonies_in_any_case,
+    ceremonies_of,
+    find_ceremonies,
+)
 from quorumseal.replay.log_state import LogState, get_ceremony_state
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.replay.vetoes import vetoes_among
@@ -290,7 +295,7 @@ def _find_vetoed(history: LogHistory, start: int, end: int) -> Iterator[Ceremony
     """Yield the requests for the versions that a range of entries vetoes. A ``Veto`` names no request."""
     stops = find_backward(history, index_keys.STOPS, after=start - 1, before=end)
     for product, version in sorted({(veto.product, veto.version) for veto in vetoes_among(stops)}):
-        yield from ceremonies_of(history, product, version)
+        yield from ceremonies_in_any_case(history, product, version)
 
 
 def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:

@@ -118,7 +118,7 @@ class ReleaseEvents:
     def _late_veto_notice(self) -> Notification:
         """Tell everyone that a vetoed release still verifies, because suspending it takes a quorum."""
         state = self._state
-        first_veto = late_vetoes(self._ceremony.request, self._history, state.policy, state.distrusted)[0]
+        first_veto = late_vetoes(self._ceremony.request, self._history, state.policy)[0]
         notice = self._status_notice(
             "vetoed",
             f"Vetoed after its approval: {self._name}",
@@ -127,7 +127,7 @@ class ReleaseEvents:
             at=first_veto.at,
         )
         command = f"quorumseal hold {self._ceremony.release} --reason TEXT"
-        return replace(notice, to=everybody(self._state), command=command)
+        return replace(notice, about=first_veto.digest, to=everybody(self._state), command=command)
 
     def _stopped_notice(self) -> Notification:
         verdict, since = self._record.verdict, self._find_stop_time()

@@ -67,12 +67,7 @@ def _was_vetoed(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) ->
     """Return whether the log already had a veto that the release omits when it recorded a receipt."""
     (logged,) = audit.store.find(index_keys.statement(receipt.digest))
     policy = policy_with_digest(audit.store, logged.entry.policy)
-    distrusted = {key.id for key in policy.revoked_keys}
-    for key in policy.keys:
-        if audit.store.find(index_keys.blocked(key.id), before=logged.position):
-            distrusted.add(key.id)
-
-    vetoes = late_vetoes(ceremony.request, audit.store, policy, distrusted)
+    vetoes = late_vetoes(ceremony.request, audit.store, policy)
     return any(veto.stored.position < logged.position for veto in vetoes)
 
 

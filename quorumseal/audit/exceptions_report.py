@@ -226,8 +226,8 @@ def list_retries(audit: AuditScope) -> Iterator[AuditRow]:
     if any rejected file is approved. Replacing the files is the normal way to respond.
     """
     rejected = (ceremony.request for ceremony in audit.ceremonies(AuditIndexKey.REJECTION))
-    versions = [(request.product, request.version) for request in rejected]
-    versions += [(veto.product, veto.version) for veto in audit.vetoes()]
+    versions = [(request.product, request.version.lower()) for request in rejected]
+    versions += [(veto.product, veto.version.lower()) for veto in audit.vetoes()]
 
     for product, version in dict.fromkeys(versions):
         rows = _list_retries_of(product, version, audit)
@@ -235,7 +235,8 @@ def list_retries(audit: AuditScope) -> Iterator[AuditRow]:
 
 
 def _list_retries_of(product: str, version: str, audit: AuditScope) -> Iterator[AuditRow]:
-    ceremonies = audit.ceremonies_of(product, version)
+    requests = audit.store.find(index_keys.requests_in_any_case(product, version))
+    ceremonies = audit.load(stored.entry.ceremony or "" for stored in requests)
     releases = [ceremony for ceremony in ceremonies if ceremony.request.action.releases]
     vetoes = list_vetoes(audit.store, product, version)
     objections = [*_find_rejections(releases), *(_as_objection(veto, releases) for veto in vetoes)]
@@ -251,6 +252,23 @@ def _list_retries_of(product: str, version: str, audit: AuditScope) -> Iterator[
         yield row
         if row.is_exception:  # Otherwise, approving other files first would hide a later exception.
             reported_until = position
+
+    # An emergency is an exception anyway, and its own row names its vetoers.
+    for ceremony in commits.values():
+        late = omitted_vetoes(ceremony.request, audit.store)
+        if late and ceremony.request.action is Action.RELEASE:
+            yield _describe_late_vetoes(ceremony, late, audit)
+
+
+def _describe_late_vetoes(
+    ceremony: CeremonyState, vetoes: Sequence[LoggedVeto], audit: AuditScope
+) -> AuditRow:
+    """Report vetoes that follow an approval, because the coordinator may have withheld them until then."""
+    vetoers = tuple(sorted({veto.signer for veto in vetoes}))
+    approved = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}"
+    message = f"{approved}, and a veto by {names_text(vetoers)} was logged afterward"
+    row = describe_ceremony(ceremony, audit, message, rejected_by=vetoers, same_files=True)
+    return replace(row, at=vetoes[0].at)
 
 
 def _find_rejections(releases: Iterable[CeremonyState]) -> Iterator[_Objection]:

@@ -246,7 +246,7 @@ def _sort_vetoers(
     overridden = {veto.signer for veto in vetoes if veto_applies(veto, request) and veto not in omitted}
 
     if ceremony.is_committed:
-        omitted = late_vetoes(request, history, state.policy, state.distrusted)
+        omitted = late_vetoes(request, history, state.policy)
     return tuple(sorted({veto.signer for veto in omitted})), tuple(sorted(overridden))
 
 

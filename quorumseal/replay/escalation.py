@@ -92,7 +92,7 @@ def is_delivery_called_off(
             signed
             for signed in regular.decisions
             if signed.decision.signer in regular.request.requesters
-            or may_pause(signed.decision.signer, signed.key, policy, distrusted)
+            or may_pause(signed.decision.signer, signed.key, policy)
         )
         regulars.append(replace(regular.ceremony, decisions=decisions))
     return _is_called_off_by(regulars, approved, distrusted)

@@ -11,8 +11,8 @@ deflect it with a decoy, or prevent it with an invented ending. It could also co
 without the veto, and copy them behind the veto. Rule 2 prevents that: if their request omits the veto,
 readers of the real log refuse its commit entry, and if it lists the veto, approvers on the branch refuse it.
 
-A veto that precedes the approval outlives its key. One that follows the approval has only the power of a
-request for a hold: it pauses the release until its key is blocked, or its signer is removed.
+A veto that precedes the approval outlives its key. One that follows the approval pauses the release only
+until a policy revokes its key, or removes its signer.
 
 A veto has two forms. The agent signs a ``Veto``. A phone can sign only decisions, so a rejection in a veto
 role is a veto too, unless it has the note ``cancels``. It does not matter whether its signer is a requester,
@@ -21,7 +21,7 @@ because the coordinator can name anyone as the requester of a CI job. ``LoggedVe
 Both notes are read even if the other notes are unreadable, so that all versions accept the same logs.
 """
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable
 from datetime import datetime
 
 from quorumseal.errors import require
@@ -108,26 +108,26 @@ def omitted_vetoes(request: Request, history: LogHistory) -> list[LoggedVeto]:
     return [veto for veto in vetoes if veto.digest not in listed]
 
 
-def late_vetoes(
-    approved: Request, history: LogHistory, policy: Policy, distrusted: Set[str]
-) -> list[LoggedVeto]:
+def late_vetoes(approved: Request, history: LogHistory, policy: Policy) -> list[LoggedVeto]:
     """Return the vetoes that followed a request's approval, and that still pause its delivery and signing."""
     standing = []
     for veto in omitted_vetoes(approved, history):
         entry = veto.stored.entry
         signatures = policy_with_digest(history, entry.policy).signers_of(read_body(entry, Envelope))
-        if any(may_pause(veto.signer, signature.key, policy, distrusted) for signature in signatures):
+        if any(may_pause(veto.signer, signature.key, policy) for signature in signatures):
             standing.append(veto)
     return standing
 
 
-def may_pause(name: str, key: Key, policy: Policy, distrusted: Set[str]) -> bool:
+def may_pause(name: str, key: Key, policy: Policy) -> bool:
     """Return whether one signer's earlier objection can still hold up a release that a quorum has approved.
 
-    Blocking a stolen key, or removing its owner, ends every such pause. Rotating the key does not.
+    The administrators end every such pause when they revoke a stolen key, or remove its owner. Rotating the
+    key ends nothing. Neither does blocking it, which a thief could do alone to undo its owner's objection.
     """
     is_member = any(signer.name == name for signer in policy.signers)
-    return is_member and key.id not in distrusted
+    is_revoked = any(revoked.id == key.id for revoked in policy.revoked_keys)
+    return is_member and not is_revoked
 
 
 def may_veto(policy: Policy, name: str, key: Key, action: Action, product: str) -> bool:

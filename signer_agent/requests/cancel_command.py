@@ -24,6 +24,7 @@ from signer_agent.releases.release_argument import (
     ReleaseId,
     add_release_argument,
     describe_request,
+    describe_requester,
     request_option,
     select_by_prefix,
     select_only_group,
@@ -100,15 +101,23 @@ def _find_unlogged_requests(context: CommandContext, options: Options) -> list[R
 def _cancel_unlogged_and_fail(
     context: CommandContext, options: Options, requests: list[Request], reason: Attachment | None
 ) -> NoReturn:
-    """Save cancellations that follow their requests into the log, and fail because none is logged yet."""
+    """Save cancellations that will follow their requests into the log, and report that as a failure."""
     agent = context.agent
     context.screen.line(f"Cancel your request for {options.release}, which is not in the log yet?")
+
+    # The coordinator must not be able to shield a logged request by withholding another one.
+    still_open = (ceremony.request for group in context.open_groups(options.release) for ceremony in group)
+    logged = [request for request in still_open if context.name in request.requesters]
+    for request in logged:
+        context.screen.line(f"This also cancels the open request by {describe_requester(request)}.")
     confirm(yes=options.yes)
 
     attachments = [reason] if reason else []
-    for request in requests:
+    for request in *logged, *requests:
         cancellation = draft_rejection(agent, request, reason, cancels=True)
         agent.outbox.add(sign_draft(agent, cancellation), attachments, about=request)
+    if logged:
+        agent.sync_if_possible()
 
     error = UserFacingError(
         "log.withheld",

@@ -156,7 +156,9 @@ def _judge_vetoes(
         return critical(VETOED, f"{vetoed}, and this emergency would release it", reasons)
     if has_old_files:
         return critical(VETOED, f"{vetoed}, and some of these files have not changed since", reasons)
-    return warning(VETOED, f"{vetoed}. Ask {name} whether these files fix the problem", reasons)
+    return warning(
+        VETOED, f"{vetoed}. Approving it overrides the veto, whether or not the problem is fixed", reasons
+    )
 
 
 def _read_reasons(vetoes: Sequence[LoggedVeto], context: RequestContext) -> list[str]:

@@ -3,13 +3,15 @@
 
 from collections.abc import Sequence
 
-from quorumseal.kernel.ceremony import SignedDecision
+from quorumseal.frozen import replace
+from quorumseal.kernel.ceremony import Ceremony, SignedDecision
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.escalation import stops_emergency
-from quorumseal.replay.vetoes import is_cancellation, is_veto, veto_applies
+from quorumseal.replay.vetoes import is_cancellation, veto_applies
+from quorumseal.rules.pending_approvers import count_at_best
 from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Objection, Veto
@@ -66,7 +68,8 @@ def describe_signed(agent: Agent, objections: Sequence[Objection]) -> str:
 
 def _draw_state(context: CommandContext, release: ReleaseId) -> None:
     if not context.agent.ceremonies(*release):
-        context.screen.say(Severity.WARNING, f"Your log has no request for {release}. Check the spelling.")
+        text = f"Your log has no request for {release}. Check the spelling, because a veto is permanent."
+        context.screen.say(Severity.WARNING, text)
         return
 
     record = context.record(release)
@@ -148,11 +151,18 @@ def _draw_rejection_question(context: CommandContext, rejection: Rejection) -> N
         screen.line(f"Cancel your request for {subject}?")
     elif is_cancellation(rejection):
         screen.line(f"Cancel {subject}, {whose}? This is not a veto of the version.")
-    elif is_veto(SignedDecision(decision=rejection, key=context.agent.listed_key()), ceremony.ceremony):
+    elif _ends_request(context.agent, rejection, ceremony.ceremony):
         screen.line(f"Reject {subject}, {whose}? This ends the request.")
     else:
         screen.say(Severity.WARNING, "You cannot veto the request below, so others can still approve it.")
         screen.line(f"Reject {subject}, {whose}? You cannot approve it later.")
+
+
+def _ends_request(agent: Agent, rejection: Rejection, ceremony: Ceremony) -> bool:
+    """Return whether a rejection is a veto, or comes from someone without whom there is no quorum."""
+    signed = SignedDecision(decision=rejection, key=agent.listed_key())
+    rejected = replace(ceremony, decisions=(*ceremony.decisions, signed))
+    return not count_at_best(rejected, frozenset()).is_approved
 
 
 def _stops(agent: Agent, objection: Objection, other: Request) -> bool:

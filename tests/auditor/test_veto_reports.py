@@ -152,3 +152,22 @@ def test_a_missing_reason_is_reported_with_the_vetoed_version() -> None:
     (row,) = ask(org, "missing")
 
     assert row["message"] == "carol's comments on widget@1.0 are missing or unreadable"
+
+
+def test_approving_vetoed_files_in_another_letter_case_is_an_exception() -> None:
+    org = auditable_org()
+    org.submit_request(version="1.0-rc1", artifacts=(subject(),))
+    org.veto(version="1.0-rc1")
+
+    org.release("1.0-RC1", artifacts=(subject(),))
+
+    assert "retries" in explained(org)
+
+
+def test_a_veto_that_follows_a_regular_approval_is_an_exception() -> None:
+    org = auditable_org()
+    org.release()
+
+    org.force("note", org.signed_veto("dan").to_json())
+
+    assert "retries" in explained(org)

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.kernel.policy import Action
+from quorumseal.kernel.policy import Action, RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.discards import History, find_losses
@@ -14,13 +14,21 @@ from quorumseal.rules.admission import MAX_VETOES_PER_DAY
 from quorumseal.rules.approval_renewal import find_interrupted
 from quorumseal.rules.termination import with_signed_end
 from tests.harness.agents import branch_of, code_of
-from tests.harness.documents import DAY
+from tests.harness.documents import DAY, signer
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import key
 from tests.rules.delivery_helpers import SIGNERS, status, with_targets
 
 
 def signed_end(org: InMemoryOrg, request: Request) -> EndReason | None:
     return with_signed_end(org.ceremony_state_of(request), org.state, org.store).ending
+
+
+def revoke_dans_key(org: InMemoryOrg) -> None:
+    """Revoke dan's usual key, and leave him his spare one."""
+    revoked = RevokedKey(id=key("dan").id, good_until=org.state.witness_state.head)
+    others = (listed for listed in SIGNERS if listed.name != "dan")
+    org.change_by_newer_version(signers=(*others, signer("dan/spare", "security")), revoked_keys=(revoked,))
 
 
 def test_a_veto_of_emergencies_spares_the_regular_request_and_a_full_veto_does_not() -> None:
@@ -195,7 +203,7 @@ def test_another_letter_case_does_not_evade_a_veto() -> None:
 
 
 @pytest.mark.parametrize("form", ["veto", "rejection"])
-def test_blocking_a_key_ends_the_pause_that_its_veto_of_a_ratification_caused(form: str) -> None:
+def test_only_revoking_a_key_ends_the_pause_that_its_veto_of_a_ratification_caused(form: str) -> None:
     org = InMemoryOrg(**with_targets(break_glass=True))
     regular = org.submit_request()
     emergency = org.approve(org.escalate(regular, "rita"))
@@ -208,8 +216,11 @@ def test_blocking_a_key_ends_the_pause_that_its_veto_of_a_ratification_caused(fo
         org.reject(regular, "dan")
     assert status(org, emergency) == "paused vetoed"
 
-    org.block("dan", "alice bob")
-    assert status(org, emergency) == "pending due"
+    org.block("dan", "dan")
+    assert status(org, emergency) == "paused vetoed"
+
+    revoke_dans_key(org)
+    assert status(org, emergency) == "needs-publish policy-changed"
     assert org.record().late_vetoers == ()
 
 
@@ -225,14 +236,14 @@ def test_a_late_veto_outlives_a_policy_change_but_not_the_removal_of_its_signer(
     assert status(org, release) == "needs-publish policy-changed"
 
 
-def test_blocking_a_key_ends_neither_its_timely_veto_nor_a_colleagues_late_one() -> None:
+def test_revoking_a_key_ends_neither_its_timely_veto_nor_a_colleagues_late_one() -> None:
     org = InMemoryOrg(**with_targets())
     release = org.release()
     waiting = org.submit_request(version="2.0")
     org.force("note", org.signed_veto("carol").to_json())
     org.force("note", org.signed_veto("dan", version="2.0").to_json())
 
-    org.block("dan", "alice bob")
+    revoke_dans_key(org)
 
     assert status(org, release) == "paused vetoed"
     assert signed_end(org, waiting) is EndReason.REJECTED

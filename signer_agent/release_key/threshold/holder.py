@@ -132,7 +132,7 @@ class KeyShareHolder:
         )
         if file := find_lost_objection(self._agent.home, release.request, history):
             raise QuorumsealError("share.rejected", file=str(file))
-        vetoes = late_vetoes(release.request, history, state.policy, state.distrusted)
+        vetoes = late_vetoes(release.request, history, state.policy)
         require(not vetoes, "share.release_invalid")
         check_may_sign(public, release.ceremony, state.policy, for_demo=share.is_demo)
         check_accepted(release.ceremony, policies, state.blocked)

@@ -114,7 +114,7 @@ def test_an_honest_fix_takes_one_command_from_each_person_and_needs_no_reason(pe
 
     people.run("rita", f"request widget@1.0 {ARTIFACT}", "yes")
     for name in "alice", "carol":
-        assert "! dan vetoed this version. Ask dan" in people.run(name, APPROVE, "yes").text
+        assert "! dan vetoed this version. Approving it overrides" in people.run(name, APPROVE, "yes").text
 
     assert "approved after a veto by you" in people.run("dan", "list").text
     people.run("alice", "audit check")
@@ -306,9 +306,10 @@ def test_a_script_cancels_a_hold_only_if_it_names_the_request(people: CliOrg) ->
 def test_a_request_that_is_kept_out_of_the_log_can_be_canceled(people: CliOrg) -> None:
     people.link.take = lambda _: None
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+    people.org.submit_request("ci", on_behalf_of="rita", artifacts=OTHER_FILES)
 
     assert "is saved" in people.run("rita", "cancel widget@1.0 --yes", exit_code=3).text
 
     people.link.take = people.link.take_now
     people.run("rita", "list")
-    assert people.ceremony_states()[0].ending == "cancelled"
+    assert [ceremony.ending for ceremony in people.ceremony_states()] == ["cancelled", "cancelled"]
