@@ -21,9 +21,9 @@ from quorumseal.errors import UserFacingError
 from quorumseal.terminal.untrusted_text import shell_quote
 
 FORMAT: Final = 1
-VERSION: Final = 3
+VERSION: Final = 4
 """The schema version. It also covers the formats of labels, key-value items, and the snapshot."""
-OLDEST_VERSION: Final = 3
+OLDEST_VERSION: Final = 4
 """The oldest schema that can be upgraded. Only early release candidates wrote older ones."""
 
 metadata: Final = MetaData(naming_convention={"pk": "%(table_name)s_key"})

@@ -12,7 +12,7 @@ from typing import Any, Final
 from quorumseal.kernel.policy import Action, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key
-from quorumseal.policy.fingerprints import digit_groups, fingerprint
+from quorumseal.policy.fingerprints import fingerprint, verification_code_groups
 from quorumseal.policy.policy_config import SignerThreshold, administrators_of
 from quorumseal.policy.report_types import PolicyFact
 from quorumseal.replay.log_state import LogState
@@ -56,11 +56,11 @@ def former_key_text(key: tuple[str, Key] | str) -> str:
 
 
 def format_verification_code(digest: str) -> str:
-    """Format a digest in groups of five decimal digits, for people to compare over a call.
+    """Format the code for a digest in groups of five decimal digits, for people to compare over a call.
 
-    The digest is not truncated, because a malicious coordinator could find a collision for a shorter code.
+    The hash is not truncated, because a malicious coordinator could find a collision for a shorter code.
     """
-    return " ".join(digit_groups(bytes.fromhex(digest.partition(":")[2])))
+    return " ".join(verification_code_groups(bytes.fromhex(digest.partition(":")[2])))
 
 
 def format_log_verification_code(state: LogState) -> str:

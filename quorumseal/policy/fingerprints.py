@@ -18,11 +18,18 @@ from typing import Final
 from quorumseal.kernel.signers import Key, load_key
 
 _FINGERPRINT_BYTES: Final = 20
+_CODE_LABEL: Final = b"quorumseal-verification-code/v2\n"
+"""Change this label if earlier versions would silently ignore a stop, so that they cannot join (ADR 64)."""
 
 
-def digit_groups(data: bytes) -> list[str]:
+def _digit_groups(data: bytes) -> list[str]:
     """Write each pair of bytes as a big-endian number with five decimal digits."""
     return [f"{int.from_bytes(data[start : start + 2]):05}" for start in range(0, len(data), 2)]
+
+
+def verification_code_groups(digest: bytes) -> list[str]:
+    """Return the groups of digits in the verification code for a policy's digest or a log's root hash."""
+    return _digit_groups(sha256(_CODE_LABEL + digest).digest())
 
 
 def without_separators(text: str) -> str:
@@ -39,7 +46,7 @@ def fingerprint(key: Key) -> str:
 def joint_fingerprint(signing_key: Key, agent_key: Key) -> str:
     """Return one fingerprint for a signing key and an agent key together."""
     text = f"Quorumseal joint fingerprint: {fingerprint(signing_key)} {fingerprint(agent_key)}"
-    return "-".join(digit_groups(sha256(text.encode()).digest()[:_FINGERPRINT_BYTES]))
+    return "-".join(_digit_groups(sha256(text.encode()).digest()[:_FINGERPRINT_BYTES]))
 
 
 def read_fingerprint(text: str) -> str:
@@ -48,5 +55,5 @@ def read_fingerprint(text: str) -> str:
     The fingerprint can have any spaces and hyphens, or be in the form that ``ssh-add -l`` prints.
     """
     if found := re.fullmatch(r"(?i:SHA256):([A-Za-z0-9+/]{43})", bare := without_separators(text)):
-        return "-".join(digit_groups(b64decode(f"{found[1]}=")[:_FINGERPRINT_BYTES]))
+        return "-".join(_digit_groups(b64decode(f"{found[1]}=")[:_FINGERPRINT_BYTES]))
     return "-".join(re.findall(".{5}", bare)) if re.fullmatch("[0-9]{50}", bare) else text

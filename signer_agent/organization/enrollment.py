@@ -134,7 +134,14 @@ def enroll(agent: Agent, invitation: Invitation, new_key: PrivateKey | None = No
         agent.transport.enroll(envelope)
         return
     with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as transport:
-        transport.enroll(envelope)
+        try:
+            transport.enroll(envelope)
+        except QuorumsealError as error:
+            if error.facts.get("said") != "format.unknown":
+                raise
+            reason = "The coordinator refused your keys, because it runs an incompatible version"
+            next_step = "Ask the coordinator's operator to install the latest version of Quorumseal."
+            raise UserFacingError("format.unknown", reason, next_step) from None
 
 
 def record_enrollment(agent: Agent, invitation: Invitation) -> None:

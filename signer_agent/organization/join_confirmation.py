@@ -32,7 +32,7 @@ from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.messages.formatting import expiry_text, format_log_verification_code, format_verification_code
 from quorumseal.messages.policy_warnings import notice_texts
-from quorumseal.policy.fingerprints import digit_groups, without_separators
+from quorumseal.policy.fingerprints import verification_code_groups, without_separators
 from quorumseal.policy.policy_config import necessary_administrators
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_checks import check_first_policy
@@ -293,7 +293,7 @@ class JoinConfirmation:
 
 
 def check_code_of_policy(code: str, policy: Policy) -> None:
-    """Raise ``join.code`` unless the code is the digest of the policy."""
+    """Raise ``join.code`` unless the code is the verification code of the policy."""
     if not _matches_any(code, [policy]):
         raise _mismatch("policy", "Ask a colleague for the complete code that is shown on their screen.")
 
@@ -316,7 +316,7 @@ def _is_code_of_log(code: str, replica: Replica, covering: int) -> bool:
         size = int(found[1])
         for log in replica.logs():
             is_within = max(covering - log.first, 0) < size <= log.size
-            if is_within and "".join(digit_groups(replica.tree_at(log, size).root())) == found[2]:
+            if is_within and "".join(verification_code_groups(replica.tree_at(log, size).root())) == found[2]:
                 return True
     return False
 
@@ -328,10 +328,11 @@ def check_any_code(code: str, agent: Agent, proposed: Iterable[Policy] = ()) -> 
 
 
 def _matches_any(code: str, policies: Iterable[Policy]) -> bool:
-    forms = (form for policy in policies for form in (policy.digest, format_verification_code(policy.digest)))
-    return without_separators(code.lower()) in map(without_separators, forms)
+    policy_codes = (format_verification_code(policy.digest) for policy in policies)
+    return without_separators(code) in map(without_separators, policy_codes)
 
 
 def _mismatch(subject: str, next_step: str) -> UserFacingError:
     reason = f"The verification code of the coordinator's {subject} does not match the code that you provided"
-    return UserFacingError("join.code", reason, next_step)
+    versions = "Codes can also differ if you and your colleague run different versions of Quorumseal."
+    return UserFacingError("join.code", reason, f"{next_step} {versions}")

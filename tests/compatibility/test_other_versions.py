@@ -12,10 +12,14 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.main import main
+from quorumseal.errors import UserFacingError
 from quorumseal.messages.errors import explain_to_member
+from quorumseal.rpc.transfer_files import read_transfer_file
+from quorumseal.rules.proposals import Enrollment
 from tests.compatibility.frozen import FROZEN, soon_after
 from tests.harness.agents import open_agent_factory
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, token_of
+from tests.harness.process_org import NEW_KEY, open_process_org
 
 
 @pytest.fixture
@@ -43,7 +47,11 @@ def test_a_file_in_a_newer_format_recommends_upgrading_from_the_original_source(
 
 @pytest.mark.parametrize(
     ("name", "old", "new"),
-    [("agent.toml", "name =", "later = true\nname ="), ("agent-trust.json", "/v1", "/v2")],
+    [
+        ("agent.toml", "format = 2", "format = 3"),
+        ("agent.toml", "name =", "later = true\nname ="),
+        ("agent-trust.json", "/v1", "/v2"),
+    ],
 )
 def test_an_agent_home_from_a_newer_version_is_refused_and_left_unchanged(
     name: str, old: str, new: str, home: Path, capsys: pytest.CaptureFixture[str]
@@ -101,7 +109,7 @@ def test_an_agent_home_from_an_earlier_release_candidate_is_refused_and_left_unc
     command: str, has_crashed: bool, home: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with closing(sqlite3.connect(home / "replica.sqlite")) as connection:
-        connection.execute("PRAGMA user_version = 4")
+        connection.execute("PRAGMA user_version = 5")
         if has_crashed:  # In this copy, the version is only in the write-ahead log.
             home = shutil.copytree(home, tmp_path / "crashed")
     before = contents_of(home)
@@ -109,3 +117,38 @@ def test_an_agent_home_from_an_earlier_release_candidate_is_refused_and_left_unc
     assert "from an earlier release candidate" in " ".join(capsys.readouterr().err.split())
     changed = {path.name for path, _ in contents_of(home).items() ^ before.items()}
     assert changed <= ({"replica.sqlite-shm"} if has_crashed else set())  # Any reader rebuilds this index.
+
+
+@pytest.mark.parametrize("command", ["list", "agent token", "key rotate --yes"])
+def test_an_agent_home_from_an_earlier_release_candidate_is_refused_even_without_its_replica(
+    command: str, home: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    settings = home / "agent.toml"
+    settings.write_text(settings.read_text().replace("format = 2", ""))
+    (home / "replica.sqlite").unlink()
+    before = contents_of(home)
+
+    assert main([*command.split(), "--home", str(home)]) in (2, 3)
+    assert "from an earlier release candidate" in " ".join(capsys.readouterr().err.split())
+    assert contents_of(home) == before
+
+
+def test_a_transfer_file_from_an_earlier_release_candidate_is_refused(tmp_path: Path) -> None:
+    file = tmp_path / "log.transfer"
+    file.write_bytes(b'{"_type":"https://quorumseal.dev/parcel/v1"}\n{"item":"end"}\n')
+
+    with pytest.raises(UserFacingError, match="that this version can read"):
+        list(read_transfer_file(str(file)))
+
+
+@pytest.mark.slow
+def test_an_enrollment_of_the_earlier_type_is_refused_and_leaves_the_invitation_usable(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with open_process_org(tmp_path) as org:
+        invitation = org.create_organization().invite("add dan security")
+        monkeypatch.setattr(Enrollment, "TYPE", "https://quorumseal.dev/enrollment/v1")
+
+        assert main(["join", invitation, *NEW_KEY.split(), "--yes", "--home", str(tmp_path / "old")]) == 3
+        assert "runs an incompatible version" in " ".join(capsys.readouterr().err.split())
+        assert org.join("dan", invitation).reply.startswith("dan/")

@@ -36,7 +36,7 @@ def first_block(text: str) -> str:
 
 
 def test_every_agent_setting_and_table_is_documented() -> None:
-    assert first_column(section("agent-settings.md", "Settings")) == set(_SETTING_KEYS)
+    assert first_column(section("agent-settings.md", "Settings")) == {"format", *_SETTING_KEYS}
     tables = {f"[{name}]" for name in ("publish.TARGET", *_SERVICE_TABLES)}
     assert first_column(section("agent-settings.md", "Tables")) == {
         *tables,

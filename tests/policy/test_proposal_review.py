@@ -153,9 +153,9 @@ def test_a_blocked_administrator_is_not_listed_as_a_missing_signer() -> None:
     assert awaited_text(missing_signatures(proposal, org.state)) == "bob"
 
 
-def test_the_verification_code_encodes_the_whole_digest() -> None:
-    assert format_verification_code("sha256:" + "0123456789abcdef" * 4) == " ".join(
-        ["00291 17767 35243 52719"] * 4
+def test_the_verification_code_encodes_a_whole_hash_of_the_digest() -> None:
+    assert format_verification_code("sha256:" + "0123456789abcdef" * 4) == (
+        "64250 47204 26146 23794 53906 64938 56227 36903 29386 01001 17229 18358 14308 10223 56161 28950"
     )
 
 

@@ -29,7 +29,13 @@ high_water_mark = "mark"
 tls_certificate = "tls.pem"
 tls_key = "tls.key"
 """
-AGENT = 'name = "bob"\norganization = "acme"\ncoordinator = "a.example:7443"\nagent_key = "agent.key"\n'
+AGENT = """\
+format = 2
+name = "bob"
+organization = "acme"
+coordinator = "a.example:7443"
+agent_key = "agent.key"
+"""
 JOB = """
 [jobs.widget]
 provider = "github"

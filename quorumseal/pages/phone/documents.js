@@ -7,7 +7,7 @@ class UserFacingError extends Error {}
 class NoResponseError extends UserFacingError {}
 
 const IN_TOTO = 'https://in-toto.io/Statement/v1'
-const typeOf = kind => `https://quorumseal.dev/${kind}/v1`
+const typeOf = kind => `https://quorumseal.dev/${kind}/${kind == 'enrollment' ? 'v2' : 'v1'}`
 const NOTHING = [{name: 'nothing', digest: {sha256: '0'.repeat(64)}}]
 const NAME = /^[a-z0-9]([a-z0-9._-]{0,62}[a-z0-9])?$/
 const DIGEST = /^sha256:[0-9a-f]{64}$/

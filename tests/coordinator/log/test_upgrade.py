@@ -198,7 +198,7 @@ def test_only_a_migration_loads_alembic() -> None:
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-@pytest.mark.parametrize("version", [1, 2])
+@pytest.mark.parametrize("version", [1, 2, 3])
 def test_a_database_or_backup_from_an_earlier_release_candidate_is_refused_and_left_unchanged(
     database_url: str, tmp_path: Path, version: int
 ) -> None:

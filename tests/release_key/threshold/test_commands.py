@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.messages.formatting import key_text
+from quorumseal.messages.formatting import format_verification_code, key_text
 from quorumseal.policy.fingerprints import read_fingerprint
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.proposals import sign_proposal
@@ -462,6 +462,7 @@ def test_accepting_without_a_prompt_needs_a_code_that_covers_the_active_policy(s
         checked,
         f"{ACCEPT} --yes --code ''",
         f"{ACCEPT} --yes --code {site.org.state.policy.digest}",
+        f"{ACCEPT} --yes --code '{format_verification_code(site.org.state.policy.digest)}'",
     ):
         assert refused(site, line).code == "join.code"
     assert "Accepted." in site.cli.run("sec-1", site.accept_line()).text

@@ -9,6 +9,7 @@ from signer_agent.home.home import AgentHome, AgentSettings
 from tests.harness.agents import code_of
 
 SHORTEST = (
+    "format = 2\n"
     'name = "alice"\norganization = "acme"\ncoordinator = "acme.example:7443"\nagent_key = "agent.key"\n'
 )
 
@@ -49,7 +50,7 @@ def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path
     ("files", "code"),
     [
         ({}, "usage.home"),
-        ({"agent.toml": SHORTEST + "format = 0"}, "usage.settings"),
+        ({"agent.toml": SHORTEST.replace("format = 2", "format = 0")}, "usage.settings"),
         ({"agent.toml": SHORTEST + "[rebuild]\ncommand = ['make']"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "color = 1"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = " + "9" * 5000}, "usage.settings"),
