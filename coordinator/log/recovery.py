@@ -26,6 +26,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import datetime
 from functools import partial
+from hashlib import sha256
 from itertools import chain, permutations
 from pathlib import Path
 from typing import Final
@@ -160,9 +161,8 @@ def rebuild_database(
             intact = _find_intact_database(sources)
             for source in sources:
                 if source.storage is not None and source.storage is not intact:
-                    copy_key_values(source.storage.engines, target.engines, only=EVIDENCE_KINDS)
+                    _copy_evidence(source.storage, target)
                     restore_signatures(source.storage, target)
-            # The database comes last, so that an edited backup cannot overwrite its evidence of a rollback.
             if intact is not None:
                 copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND})
         former = replace_database(database, Path(str(target.engines.file)))
@@ -174,6 +174,18 @@ def rebuild_database(
         losses=losses,
         has_invitations=intact is not None,
     )
+
+
+def _copy_evidence(source: Storage, target: Storage) -> None:
+    """Add a source's evidence of a rollback to the target.
+
+    Each item is named by its hash. If the source chose the name, an edited backup could replace the evidence
+    from another source with something harmless.
+    """
+    with source.reading() as reader, target.writing() as writer:
+        for kind in EVIDENCE_KINDS:
+            for evidence in reader.kv_items(kind).values():
+                writer.kv_put(kind, sha256(evidence).hexdigest(), evidence)
 
 
 def _find_intact_database(sources: Sequence[_Source]) -> Storage | None:

@@ -44,18 +44,11 @@ def copy_database(source_engines: Engines, target_engines: Engines) -> str | Non
     return old_schema
 
 
-def copy_key_values(
-    source_engines: Engines,
-    target_engines: Engines,
-    *,
-    only: Collection[str] | None = None,
-    omitted: Collection[str] = (),
-) -> None:
-    """Copy the key-value items of some kinds into an SQLite database, replacing any of the same name."""
+def copy_key_values(source_engines: Engines, target_engines: Engines, *, omitted: Collection[str]) -> None:
+    """Copy key-value items, except the omitted kinds, into an SQLite database. They replace existing items."""
     with source_engines.reading() as source, target_engines.writing() as target:
         for rows in read_rows(source, papers):
-            kinds = {row.kind for row in rows if only is None or row.kind in only}.difference(omitted)
-            if wanted := [row._asdict() for row in rows if row.kind in kinds]:
+            if wanted := [row._asdict() for row in rows if row.kind not in omitted]:
                 target.execute(insert(papers).prefix_with("OR REPLACE"), wanted)
 
 

@@ -235,3 +235,27 @@ def test_an_edited_backup_does_not_overwrite_the_databases_evidence_of_a_rollbac
         rollback = rollback_detector.find_rollback(storage, None)
     assert rollback is not None
     assert rollback.code == "log.rolled_back"
+
+
+@pytest.mark.parametrize("backups", ["genuine edited", "edited genuine"])
+def test_an_edited_backup_does_not_overwrite_another_backups_evidence_of_a_rollback(backups: str) -> None:
+    set_up_with_log()
+    with settings().open_database() as storage, storage.reading() as reader:
+        head = load_head(reader)
+    assert head is not None
+    current = head.state.checkpoint
+    lost = Checkpoint(current.origin, current.size + 3, b"x" * 32)
+
+    for name, checkpoint in {"genuine": lost, "edited": current}.items():
+        run_operator_command(f"coordinator backup {name}")
+        evidence = rollback_detector._write_checkpoint(checkpoint)
+        row = (rollback_detector._PRESENTED_KIND, lost.root.hex(), evidence)
+        with closing(sqlite3.connect(name)) as backup, backup:
+            backup.execute("INSERT INTO papers VALUES (?, ?, ?)", row)
+
+    run_operator_command(f"coordinator restore {backups}", exit_code=None)
+
+    with settings().open_database() as storage:
+        rollback = rollback_detector.find_rollback(storage, None)
+    assert rollback is not None
+    assert rollback.code == "log.rolled_back"
