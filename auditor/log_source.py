@@ -149,18 +149,29 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             audit.remarks.append("The audit does not check whether each release's proof is post-quantum.")
         check_split_view_proofs(audit, audit.replay.split_views, "this copy")
         if source.copy is not None:
-            _compare_with_own_agent(audit, options)
+            _compare_with_own_agent(audit, options, needs_sync=trust is not None)
         yield audit
 
 
-def _compare_with_own_agent(audit: AuditContext, options: SourceOptions) -> None:
-    """Compare a copy with the log that the user's agent has stored, if it has this organization's log."""
+def _compare_with_own_agent(audit: AuditContext, options: SourceOptions, *, needs_sync: bool) -> None:
+    """Compare a copy with the log of the user's agent, if that is this organization's log.
+
+    An outdated log would agree with a copy that omits recent entries. Set ``needs_sync`` unless this audit
+    has already tried to update the agent's log.
+    """
     if AgentHome.find(options.home).read_trust() is None:
         return
 
     first_root = audit.state.signed.root_digests[0]
     with open_agent(options) as agent:
         state = agent.refresh()
+        may_be_related = state is None or first_root in state.signed.root_digests
+        if needs_sync and may_be_related:
+            sync_error = _try_sync(agent)
+            if sync_error is not None:
+                _record_sync_error(audit, sync_error, is_own_copy=False)
+            state = agent.refresh()
+
         if state is None or first_root not in state.signed.root_digests:
             return
         with _replay(agent.copy(), "Your copy of the log", first_root) as own:

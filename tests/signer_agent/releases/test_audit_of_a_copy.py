@@ -139,3 +139,34 @@ def test_a_copy_is_not_compared_with_the_log_of_another_organization(people: Cli
     answer = people.run("alice", f"audit check {export_for_audit(other)}")
 
     assert "was compared" not in answer.text
+
+
+@pytest.mark.parametrize("has_synced", [False, True])
+def test_an_audit_with_a_trust_file_updates_the_auditors_own_copy_first(
+    people: CliOrg, *, has_synced: bool
+) -> None:
+    people.org.cosign_checkpoint("alice")
+    export_for_audit(people.org, "earlier")
+    if has_synced:
+        people.run("alice", "audit check earlier --trust trust.json")
+    people.org.release("2.0")
+
+    answer = people.run("alice", "audit check earlier --trust trust.json", exit_code=7)
+
+    assert "audit your own copy too" in answer.text
+
+
+def test_an_audit_with_a_trust_file_is_incomplete_if_the_coordinator_refuses_the_update(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object, **__: object) -> None:
+        raise CoordinatorError("coordinator.refused")
+
+    people.org.cosign_checkpoint("alice")
+    export_for_audit(people.org, "earlier")
+    people.run("alice", "audit check earlier --trust trust.json")
+    monkeypatch.setattr(people.link, "read_log", refuse)
+
+    answer = people.run("alice", "audit check earlier --trust trust.json", exit_code=7)
+
+    assert "could not update its copy" in answer.text
