@@ -46,6 +46,7 @@ class MemberDirectory:
     def __init__(self, snapshot: MembershipSnapshot, state: LogState | None) -> None:
         self.snapshot, self.state = snapshot, state
         self.blocked = frozenset[str]() if state is None else state.blocked
+        self._administrators = {signer.name for signer in state.root.signers} if state else set()
         self._keys = defaultdict[str, set[Key]](set)
         if state is not None:
             for signer in (*state.root.signers, *state.policy.signers):
@@ -72,9 +73,8 @@ class MemberDirectory:
         """Everyone who can authenticate to the API, keyed by raw public key. Every RPC needs this table."""
         found = {}
         witnesses = {witness.key for witness in self.state.policy.log.witnesses} if self.state else set()
-        members = {signer.name for signer in self.state.root.signers} if self.state else set()
         agents = agent_keys_of(self.state.policy) if self.state else ()
-        root_agents = {agent.key for agent in agents if agent.name in members}
+        root_agents = {agent.key for agent in agents if agent.name in self._administrators}
         for name, listed, account, is_invitation, expires in self._api_keys():
             key = load_key(listed)
             if key is not None and key.scheme is Scheme.ED25519:
@@ -137,13 +137,16 @@ class MemberDirectory:
         for agent in () if self.state is None else agent_keys_of(self.state.policy):
             yield agent.name, agent.key, agent.key.id, False, None
 
+    def _may_invite(self, name: str, key_id: str | None) -> bool:
+        """Return whether this person is a policy administrator, and this key of theirs is still valid."""
+        return name in self._administrators and key_id in self.listed[name] - self.blocked
+
     def _has_ended(self, credential: EnrollmentCredential) -> bool:
         """Return whether a credential is withdrawn, is superseded by a policy, or uses an invalid key."""
         if credential.is_over or credential.is_withdrawn:
             return True
-        if (
-            credential.sponsor is not None
-            and credential.sponsor_key not in self.listed.get(credential.sponsor, frozenset()) - self.blocked
+        if credential.sponsor is not None and not self._may_invite(
+            credential.sponsor, credential.sponsor_key
         ):
             return True
         previous_keys, has = credential.previous_keys or frozenset(), self.listed.get(credential.name)

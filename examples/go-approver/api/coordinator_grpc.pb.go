@@ -93,7 +93,8 @@ type CoordinatorServiceClient interface {
 	GetPendingChanges(ctx context.Context, in *GetPendingChangesRequest, opts ...grpc.CallOption) (*GetPendingChangesResponse, error)
 	// Registers an invitation for a signer, and withdraws the caller's earlier invitations for that name. Only a
 	// policy administrator can call it. The invitation expires in 7 days, or when the caller's agent key is
-	// blocked or leaves the policy. Each administrator can have 32 open invitations.
+	// blocked or leaves the policy. It also ends when the caller stops being an administrator. Each
+	// administrator can have 32 open invitations.
 	CreateInvitation(ctx context.Context, in *CreateInvitationRequest, opts ...grpc.CallOption) (*CreateInvitationResponse, error)
 	// Describes the invitation with which the caller authenticated, without using up the invitation.
 	GetInvitation(ctx context.Context, in *GetInvitationRequest, opts ...grpc.CallOption) (*GetInvitationResponse, error)
@@ -355,7 +356,8 @@ type CoordinatorServiceServer interface {
 	GetPendingChanges(context.Context, *GetPendingChangesRequest) (*GetPendingChangesResponse, error)
 	// Registers an invitation for a signer, and withdraws the caller's earlier invitations for that name. Only a
 	// policy administrator can call it. The invitation expires in 7 days, or when the caller's agent key is
-	// blocked or leaves the policy. Each administrator can have 32 open invitations.
+	// blocked or leaves the policy. It also ends when the caller stops being an administrator. Each
+	// administrator can have 32 open invitations.
 	CreateInvitation(context.Context, *CreateInvitationRequest) (*CreateInvitationResponse, error)
 	// Describes the invitation with which the caller authenticated, without using up the invitation.
 	GetInvitation(context.Context, *GetInvitationRequest) (*GetInvitationResponse, error)

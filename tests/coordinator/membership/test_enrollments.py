@@ -16,7 +16,7 @@ from quorumseal.rules.proposals import open_enrollment
 from quorumseal.statements.policy_settings import AgentKey
 from tests.harness.documents import DAY, signer
 from tests.harness.grpc_org import TLS, GrpcOrg, enrollment_of, error_of, now
-from tests.harness.in_memory_org import POLICY, SETTINGS
+from tests.harness.in_memory_org import POLICY, SETTINGS, proposal_of
 from tests.harness.keys import key, secret
 from tests.harness.waiting import eventually
 
@@ -270,6 +270,25 @@ def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_b
     grpc_org.block("carol", "alice bob")
     assert error_of(grpc_org.link(unused).enroll, enrollment_of("frank", unused)).code == "invitation.expired"
     assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], False)
+
+
+def test_an_invitation_ends_when_its_creator_stops_being_an_administrator(grpc_org: GrpcOrg) -> None:
+    invite_as(grpc_org, "alice", "gina/invitation")
+    invite_as(grpc_org, "carol", "erin/invitation")
+    grpc_org.link("dan").enroll(enrollment_of("frank", grpc_org.invite("frank", by="carol").key))
+    assert may_call(grpc_org, "frank")
+
+    state = grpc_org.state
+    remaining = tuple(member for member in state.root.signers if member.name != "carol")
+    root = replace(state.root, signers=remaining, previous=state.root.digest)
+    grpc_org.link("alice").put_proposal(proposal_of(grpc_org.propose().policy, root, "alice bob", state))
+
+    assert may_call(grpc_org, "carol")
+    assert not may_call(grpc_org, "frank")
+    assert grpc_org.link("dan").get_pending().invited == ("gina",)
+    voucher = invitation_of("erin/invitation").key
+    error = error_of(grpc_org.link(voucher).enroll, enrollment_of("erin", voucher))
+    assert error.code == "invitation.expired"
 
 
 def test_an_invitation_ends_when_its_creators_agent_key_leaves_the_policy(grpc_org: GrpcOrg) -> None:
