@@ -407,6 +407,21 @@ def test_whoever_submits_a_cancellation_learns_that_it_came_too_late(people: Cli
     assert "came too late" in people.run("bob", "wait --confirmed --timeout 0", exit_code=3).text
 
 
+def test_cancel_says_that_an_emergency_stays_valid_despite_a_release_of_other_files(people: CliOrg) -> None:
+    org = people.org
+    other = org.approve(org.submit_request("bob", artifacts=(subject(content=b"other"),)), "alice")
+    regular = org.submit_request()
+    emergency = org.approve(org.escalate(regular, "alice"), "bob dan")
+    org.force("statement", approval("carol", other, org.now, ROLES, "").to_json(), other)
+    for request in emergency, other:
+        org.force("commit", None, request)
+    people.run("bob", "fetch --log log.transfer")
+
+    answer = people.run("rita", "cancel widget@1.0 --yes --from log.transfer --out rita.transfer")
+
+    assert "The bundle of the break-glass release stays valid." in answer.text
+
+
 def test_a_release_of_other_files_does_not_hide_that_a_cancellation_came_too_late(people: CliOrg) -> None:
     org = people.org
     other = org.approve(org.submit_request("bob", artifacts=(subject(content=b"other"),)), "alice")
