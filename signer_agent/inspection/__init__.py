@@ -23,6 +23,8 @@ the findings are merged so that each code appears once, which prevents a flood o
 displacing an important one. Separately, ``evidence`` evaluates the reports that the requester attached, and
 ``diff`` shows the changed lines if the approver asks for them.
 
+During the second stage, a finding is still an ``Observation``, whose details are fields instead of text.
+
 The baseline
 ------------
 

@@ -23,12 +23,6 @@ _MAX_TEXT_CHARS: Final = 2_000
 _ROOM_FOR_COUNTS: Final = 60
 
 
-def label_finding(finding: Finding, where: str) -> Finding:
-    """Return the finding with the name of an artifact before each of its details, except changed lines."""
-    details = (text if text.startswith(("+ ", "- ")) else f"{where}: {text}" for text in finding.details)
-    return replace(finding, details=tuple(details) or (where,))
-
-
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
     """Return one finding for each code: the most severe one, with the others among its details.
 

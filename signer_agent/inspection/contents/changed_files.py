@@ -15,11 +15,18 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.record.finding_types import CANNOT_SHOW, NOT_INSPECTED, Finding, fact, unchecked, warning
+from quorumseal.record.finding_types import CANNOT_SHOW, NOT_INSPECTED
+from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, size_text
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
 from signer_agent.inspection.formats.source_code import is_code, is_test
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
+from signer_agent.inspection.observations import (
+    Detail,
+    Observation,
+    observe,
+    observe_new,
+)
 
 MAX_DIFF_WEIGHT: Final = 24 << 20
 """The budget of a diff, in the unit of ``ContainedFile.weight``. It holds about 350,000 typical lines."""
@@ -72,14 +79,14 @@ class ReleaseComparer:
         """Return the inventory of the artifact at ``path``."""
         return read_inventory(path, name, until=self.until)
 
-    def compare(self, old: Inventory | None, new: Inventory) -> tuple[list[Finding], list[FileChange]]:
+    def compare(self, old: Inventory | None, new: Inventory) -> tuple[list[Observation], list[FileChange]]:
         """Return an artifact's findings, and its changed files in the order in which they get room."""
         if old and old.format is new.format is ArchiveFormat.FILE:  # The caller has already paired these.
             old = replace(old, files=dict(zip(new.files, old.files.values(), strict=False)))
-        findings = compare_inventories(old, new, self._versions, until=self.until)
+        observations = compare_inventories(old, new, self._versions, until=self.until)
         changes = [*map(self._reserve, _list_changes(old, new))]
-        findings += [*self._name_gaps(old, changes), _count(old, new, changes)]
-        return sorted(findings, key=lambda finding: finding.severity.rank), changes
+        observations += [*self._name_gaps(old, changes), _count(old, new, changes)]
+        return sorted(observations, key=lambda observation: observation.severity.rank), changes
 
     def _reserve(self, change: FileChange) -> FileChange:
         if change.contents is None or change.contents.obstacle:
@@ -92,9 +99,10 @@ class ReleaseComparer:
             self._reserved.add(change.digests)
         return replace(change, has_room=True)
 
-    def _name_gaps(self, old: Inventory | None, changes: list[FileChange]) -> Iterator[Finding]:
+    def _name_gaps(self, old: Inventory | None, changes: list[FileChange]) -> Iterator[Observation]:
         """Name each file that the diff cannot show, in a warning if that is new for the file."""
-        newly, others = list[str](), list[str]()
+        newly = list[Detail]()
+        others = list[Detail]()
         for change in changes:
             if change.contents and not change.has_room:
                 obstacle, name = change.contents.obstacle, change.name
@@ -103,11 +111,23 @@ class ReleaseComparer:
                     is_new = (is_code(name) and not is_test(name)) or bool(_METADATA.search(name))
                 else:  # A first release has nothing to compare with, so only its code deserves a warning.
                     is_new = is_code(name) if self._is_first else not (was and was.obstacle)
-                (newly if is_new else others).append(f"{name} ({obstacle or _NO_ROOM})")
+                (newly if is_new else others).append(Detail(name, note=obstacle or _NO_ROOM))
         if newly:
-            yield warning(CANNOT_SHOW, "New or previously readable files that the diff cannot show", newly)
+            yield observe_new(
+                Severity.WARNING,
+                CANNOT_SHOW,
+                "files that the diff cannot show",
+                newly,
+                adjective="New or previously readable",
+            )
         if others:
-            yield unchecked(NOT_INSPECTED, "New or changed files that were not inspected", others)
+            yield observe_new(
+                Severity.UNKNOWN,
+                NOT_INSPECTED,
+                "files that were not inspected",
+                others,
+                adjective="New or changed",
+            )
 
 
 def _list_changes(old: Inventory | None, new: Inventory) -> list[FileChange]:
@@ -129,13 +149,13 @@ def reading_order(name: str) -> tuple[bool, bool]:
     return _GENERATED.search(name) is not None, is_test(name) or not is_code(name)
 
 
-def _count(old: Inventory | None, new: Inventory, changes: list[FileChange]) -> Finding:
+def _count(old: Inventory | None, new: Inventory, changes: list[FileChange]) -> Observation:
     count, size = count_text(len(new.files), "file"), _total_size(new)
     if old is None:
-        return fact("files", f"{count}, {size}")
+        return observe(Severity.FACT, "files", f"{count}, {size}")
     added, removed = len(new.files.keys() - old.files.keys()), len(old.files.keys() - new.files.keys())
     counts = f"{len(changes) - added - removed} changed, {added} added, {removed} removed"
-    return fact("files", f"{count} ({counts}), {size} (previously {_total_size(old)})")
+    return observe(Severity.FACT, "files", f"{count} ({counts}), {size} (previously {_total_size(old)})")
 
 
 def _total_size(inventory: Inventory) -> str:

@@ -9,17 +9,22 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from quorumseal.record.finding_types import Finding, critical, fact, unchecked, warning
+from quorumseal.record.severity import Severity
 from signer_agent.inspection.formats.debian_package import list_followed_links
 from signer_agent.inspection.installers import npm
 from signer_agent.inspection.installers.controlling_files import compare_controlling_files
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
+from signer_agent.inspection.observations import (
+    Observation,
+    observe,
+    observe_new,
+)
 
 NEW_ADDRESS: Final = "new-address"
 _VERSION_SUFFIX: Final = re.compile(r"(?:^|[-_./])v?\d.*", re.DOTALL)
 
 
-def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> list[Finding]:
+def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> list[Observation]:
     """Compare two inventories, and return the findings in the order of their importance.
 
     Args:
@@ -29,60 +34,78 @@ def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> l
         versions: The versions of the two releases.
     """
     old = old or Inventory(format=new.format)
-    findings = [
+    observations = [
         *_check_structure(old, new),
         *compare_controlling_files(old, new, versions),
         *_check_npm_publication(old, new),
         *_find_saved_image(new),
     ]
     if addresses := sorted(new.addresses - old.addresses):
-        findings.append(warning(NEW_ADDRESS, "New network addresses in the code", addresses))
-    return sorted(findings, key=lambda finding: finding.severity.rank)
+        observations.append(
+            observe_new(Severity.WARNING, NEW_ADDRESS, "network addresses in the code", addresses)
+        )
+    return sorted(observations, key=lambda observation: observation.severity.rank)
 
 
-def _check_structure(old: Inventory, new: Inventory) -> Iterator[Finding]:
+def _check_structure(old: Inventory, new: Inventory) -> Iterator[Observation]:
     """Report whatever makes the list of files an incomplete description of what gets installed."""
     if new.incomplete:
-        yield critical("unreadable", f"Cannot fully inspect the artifact: {new.incomplete}")
+        yield observe(Severity.CRITICAL, "unreadable", f"Cannot fully inspect the artifact: {new.incomplete}")
     if old.incomplete:
-        yield critical("baseline-unreadable", f"Cannot fully inspect the previous release: {old.incomplete}")
+        yield observe(
+            Severity.CRITICAL,
+            "baseline-unreadable",
+            f"Cannot fully inspect the previous release: {old.incomplete}",
+        )
     if new.outside:
         text = "Paths that lead outside the directory where the archive is unpacked"
-        yield critical("writes-outside", text, new.outside)
+        yield observe(Severity.CRITICAL, "writes-outside", text, new.outside)
     if links := [*list_followed_links(old, new)]:
         text = "An upgrade follows these symbolic links from the previous release and writes to their targets"
-        yield critical("follows-old-link", text, links)
+        yield observe(Severity.CRITICAL, "follows-old-link", text, links)
     if new.misleading:
-        yield critical("hidden-names", "File names that contain invisible characters", new.misleading)
+        yield observe(
+            Severity.CRITICAL, "hidden-names", "File names that contain invisible characters", new.misleading
+        )
     if new.duplicates:
         text = "Duplicate file names, so installers may keep different files"
-        yield critical("duplicate-names", text, new.duplicates)
+        yield observe(Severity.CRITICAL, "duplicate-names", text, new.duplicates)
     privileged = {name for name, file in old.files.items() if file.is_set_uid}
     if programs := [name for name, file in new.files.items() if file.is_set_uid and name not in privileged]:
-        text = "New setuid or similar programs, which give any user extra privileges, often those of root"
-        yield critical("set-uid", text, programs)
+        text = "setuid or similar programs, which give any user extra privileges, often those of root"
+        yield observe_new(Severity.CRITICAL, "set-uid", text, programs)
     # The names in an inventory omit this directory, so the list of changed files does not show the move.
     tops = old.top_directory, new.top_directory
     if old.files and not new.incomplete and len({_VERSION_SUFFIX.sub("*", top) for top in tops}) > 1:
         move = " -> ".join(top or "(none)" for top in tops)
-        yield warning("top-directory", "The top-level directory has changed, so every file has moved", [move])
+        yield observe(
+            Severity.WARNING,
+            "top-directory",
+            "The top-level directory has changed, so every file has moved",
+            [move],
+        )
 
 
-def _check_npm_publication(old: Inventory, new: Inventory) -> Iterator[Finding]:
+def _check_npm_publication(old: Inventory, new: Inventory) -> Iterator[Observation]:
     """Report what could make ``npm publish`` leak the publisher's token or one of its files."""
     before, manifest = (npm.read_manifest(side.texts.get("package.json", "")) for side in (old, new))
     if not manifest:
         return
     if unusual := npm.list_unusual_publish_settings(manifest) - npm.list_unusual_publish_settings(before):
-        text = "New settings in package.json could make npm publish send the token or the package elsewhere"
-        yield critical("publish-config", text, sorted(unusual))
+        text = "settings in package.json could make npm publish send the token or the package elsewhere"
+        yield observe_new(Severity.CRITICAL, "publish-config", text, sorted(unusual))
     text = "npm would publish the package with this name and version"
-    yield fact(npm.PUBLICATION, text, npm.describe_publication(manifest))
+    yield observe(Severity.FACT, npm.PUBLICATION, text, npm.describe_publication(manifest))
     if git := [name for name in new.files if ".git" in re.split(r"[/\\]", name.lower())]:
-        yield critical("npm-git", "Git metadata can make npm publish a local file, such as a token", git)
+        yield observe(
+            Severity.CRITICAL,
+            "npm-git",
+            "Git metadata can make npm publish a local file, such as a token",
+            git,
+        )
 
 
-def _find_saved_image(new: Inventory) -> Iterator[Finding]:
+def _find_saved_image(new: Inventory) -> Iterator[Observation]:
     """Say so if a container runtime may be able to load an image from a tar archive.
 
     All other rules apply too, so that an attacker gains nothing by disguising a package as an image.
@@ -93,4 +116,4 @@ def _find_saved_image(new: Inventory) -> Iterator[Finding]:
     has_layer = any(re.fullmatch(r"([^/]+/)?layer\.tar", name) for name in new.files)
     if (is_flat_tar and has_index) or has_layer:
         text = "The archive may hold a container image, whose contents were not inspected"
-        yield unchecked("saved-image", text)
+        yield observe(Severity.UNKNOWN, "saved-image", text)

@@ -12,15 +12,20 @@ from typing import Final
 
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.record.finding_types import Finding, fact, unchecked, warning
+from quorumseal.record.severity import Severity
 from quorumseal.statements.image_file_split import images_in
 from quorumseal.terminal.formatting import names_text
 from signer_agent.inspection.contents.changed_files import ReleaseComparer
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
-from signer_agent.inspection.findings import NOT_ASSESSED, label_finding
+from signer_agent.inspection.findings import NOT_ASSESSED
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.installers.npm import PUBLICATION
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
+from signer_agent.inspection.observations import (
+    Observation,
+    observe,
+)
 
 _INDEXES: Final = ("npm:", "pypi:")
 
@@ -45,8 +50,9 @@ def compare_release(inputs: InspectionInput, *, until: float) -> Iterator[Findin
         yield fact("baseline", f"The previous release is {baseline.version}, approved by {approvers}")
     for artifact in _files_in(inputs.artifacts):
         found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, comparer)
-        for finding in found:
-            yield label_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
+        label = artifact.name if len(inputs.artifacts) > 1 else None
+        for observation in found:
+            yield observation.to_finding(label)
     paired = {file.name for file in pairs.values()}
     if gone := [
         file.name for file in _files_in(baseline.artifacts if baseline else ()) if file.name not in paired
@@ -71,28 +77,33 @@ def _compare_file(
     earlier: LocalFile | None,
     cache: InventoryCache,
     comparer: ReleaseComparer,
-) -> Iterator[Finding]:
+) -> Iterator[Observation]:
     new = _find_inventory(artifact, cache, comparer)
     if new is None:
         return  # The agent's review already warns about release files that are not available locally.
     old = _find_inventory(earlier, cache, comparer) if earlier else None
     if inputs.baseline and earlier is None:
-        yield warning("new-artifact", f"New release file that was not in version {inputs.baseline.version}")
+        yield observe(
+            Severity.WARNING,
+            "new-artifact",
+            f"New release file that was not in version {inputs.baseline.version}",
+        )
     found, _ = comparer.compare(old, new)
     if inputs.baseline and earlier and old is None:
         message = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
         # For a file that is not an archive and has no warnings, a comparison would add little but its size.
-        is_plain = new.format is ArchiveFormat.FILE and not any(finding.is_warning for finding in found)
-        yield (fact if is_plain else warning)("baseline-missing", message)
+        has_warning = any(observation.to_finding().is_warning for observation in found)
+        is_plain = new.format is ArchiveFormat.FILE and not has_warning
+        yield observe(Severity.FACT if is_plain else Severity.WARNING, "baseline-missing", message)
     yield from reassess(found, inputs, artifact, is_compared=old is not None)
 
 
 def reassess(
-    findings: Sequence[Finding], inputs: InspectionInput, artifact: LocalFile, *, is_compared: bool
-) -> Iterator[Finding]:
+    observations: Sequence[Observation], inputs: InspectionInput, artifact: LocalFile, *, is_compared: bool
+) -> Iterator[Observation]:
     """Yield an artifact's findings, adjusted for what the request and the log say about the release."""
     name = PurePosixPath(artifact.name).name
-    contents = [finding for finding in findings if finding.code != PUBLICATION]
+    contents = [observation for observation in observations if observation.code != PUBLICATION]
     if inputs.is_first:
         packages = (re.split("[:/]", place)[-1] for place in inputs.locations if place.startswith(_INDEXES))
         yield from reassess_first_release(contents, [inputs.product, *packages])
@@ -101,14 +112,15 @@ def reassess(
     else:
         yield from contents
     # Other archives, such as source distributions, can contain a package.json that is never published.
-    for finding in findings if name.endswith(".tgz") else ():
-        if finding.code == PUBLICATION:
-            yield from _check_publication(finding.details, inputs, is_compared=is_compared)
+    for observation in observations if name.endswith(".tgz") else ():
+        if observation.code == PUBLICATION:
+            publication = [detail.text for detail in observation.details]
+            yield from _check_publication(publication, inputs, is_compared=is_compared)
 
 
 def _check_publication(
     publication: Sequence[str], inputs: InspectionInput, *, is_compared: bool
-) -> Iterator[Finding]:
+) -> Iterator[Observation]:
     """Warn if npm would publish a tarball as another package, version, or tag, or with other settings.
 
     npm takes all of these from the tarball, so an approval of ``widget@1.0`` could otherwise publish
@@ -123,7 +135,12 @@ def _check_publication(
     if version.removeprefix("v") != inputs.version.removeprefix("v"):
         settings.insert(0, f"version: {version}")
     if settings:
-        yield warning("npm-publish", "npm publish would use these values instead of the request's", settings)
+        yield observe(
+            Severity.WARNING,
+            "npm-publish",
+            "npm publish would use these values instead of the request's",
+            settings,
+        )
 
 
 def _find_inventory(
@@ -180,9 +197,8 @@ def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
         if name not in earlier:
             yield warning("new-artifact", f"New image that was not in version {baseline.version}", [name])
         elif added := sorted(platforms - earlier[name]):
-            yield label_finding(
-                warning("new-platform", "New platform that the previous image did not list", added), name
-            )
+            message = "New platform that the previous image did not list"
+            yield observe(Severity.WARNING, "new-platform", message, added).to_finding(name)
 
 
 def _platforms_by_image(artifacts: Sequence[LocalFile]) -> dict[str, set[str]]:

@@ -13,14 +13,19 @@ from io import BytesIO
 from math import ceil
 from typing import Final
 
-from quorumseal.record.finding_types import Finding, critical
+from quorumseal.record.severity import Severity
 from quorumseal.system.files import open_regular_file
 from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
-from signer_agent.inspection.findings import read_answer, write_answer
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
 from signer_agent.inspection.formats.file_collector import FileSelection
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
+from signer_agent.inspection.observations import (
+    Observation,
+    observe,
+    read_observations,
+    write_observations,
+)
 from signer_agent.inspection.sandbox import run_sandboxed
 
 MAX_MEMORY_BYTES: Final = 256 << 20
@@ -33,8 +38,8 @@ A decompression bomb is a small file, so it gets almost no extra time.
 """
 _MAX_COMPARING_SECONDS: Final = 4
 _LENGTH_BYTES: Final = 4
-UNFINISHED: Final = critical(
-    "not-compared", "The changes are unknown: the comparison ran out of time or memory"
+UNFINISHED: Final = observe(
+    Severity.CRITICAL, "not-compared", "The changes are unknown: the comparison ran out of time or memory"
 )
 
 
@@ -95,17 +100,17 @@ def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float
 
 def compare_inventories(
     old: Inventory | None, new: Inventory, versions: Versions, *, until: float
-) -> list[Finding]:
+) -> list[Observation]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
     compare = partial(_compare, old, new, versions)
     answer = run_sandboxed(
         compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
     )
     try:
-        return read_answer(answer)[0]
+        return read_observations(answer)
     except ValueError:
         return [UNFINISHED]
 
 
 def _compare(old: Inventory | None, new: Inventory, versions: Versions) -> bytes:
-    return write_answer(find_changes(old, new, versions))
+    return write_observations(find_changes(old, new, versions))

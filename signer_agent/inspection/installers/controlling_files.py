@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
-from quorumseal.record.finding_types import Finding, critical, fact, warning
+from quorumseal.record.severity import Severity
 from signer_agent.inspection.installers import npm
 from signer_agent.inspection.installers.exemptions import compare_text
 from signer_agent.inspection.installers.tables import (
@@ -25,26 +25,31 @@ from signer_agent.inspection.installers.tables import (
     list_tables,
 )
 from signer_agent.inspection.inventory import Inventory, Obstacle, Versions
+from signer_agent.inspection.observations import (
+    Detail,
+    Observation,
+    observe,
+    observe_new,
+)
 
 CONTROLLING_FILE: Final = "controlling-file"
 _NODE_SUFFIXES: Final = ("", ".js", "/index.js", "/package.json")
-_CHANGED: Final = "New or changed files that control the installation"
 
 
-def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions) -> Iterator[Finding]:
+def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions) -> Iterator[Observation]:
     """Yield a finding for each controlling file that was added, changed, or removed, and for new paths."""
     before, now = find_controlling_files(old), find_controlling_files(new)
     old_manifests, manifests = _read_manifests(old, before), _read_manifests(new, now)
     if unread := [name for name, manifest in manifests.items() if not manifest]:
         message = "Cannot read these files, so the scripts and dependencies that they declare are unknown"
-        yield critical("unread-files", message, unread)
+        yield observe(Severity.CRITICAL, "unread-files", message, unread)
     scripts = []
     for name, manifest in manifests.items():
         known = npm.list_install_scripts(old_manifests.get(name, {}))
         for script, command in npm.list_install_scripts(manifest).items():
             scripts.append(command)
             if script not in known:
-                yield _describe_new_code(AT_INSTALLATION, [name, f"+ {script}: {command}"])
+                yield _describe_new_code(AT_INSTALLATION, [name, Detail(f"{script}: {command}", sign="+")])
     for name in sorted(before.keys() | now.keys(), key=lambda name: (name.count("/"), name)):
         row = now.get(name) or before[name]
         if name not in before and row.runs:
@@ -52,27 +57,35 @@ def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions
         elif changes := _list_changes(
             name, row, old if name in before else None, new if name in now else None
         ):
-            yield warning(CONTROLLING_FILE, _CHANGED, changes)
+            yield _describe_change(changes)
     tables = [*list_tables(new)]
     if DEBIAN in tables:
         scripts += (new.texts.get(name, "") for name, row in now.items() if row.runs)
     for name in sorted((_list_named_files(scripts, old) | _list_named_files(scripts, new)) - now.keys()):
         if old.files.get(name) != new.files.get(name):
-            yield warning(CONTROLLING_FILE, _CHANGED, [f"{name} (named in an install script)"])
+            yield _describe_change([Detail(name, note="named in an install script")])
     # npm runs more of a local dependency's scripts, and we cannot tell which files it consists of.
     local = [line for manifest in manifests.values() for line in npm.list_local_dependencies(manifest)]
     # A shrinkwrap can make any dependency local, and npm reads it differently from other JSON parsers.
     local += (name for name in now if NPM in tables and name.casefold() == "npm-shrinkwrap.json")
     if local:
-        yield warning(
-            "local-dependency", "Dependencies that may be local files, whose scripts were not compared", local
+        yield observe(
+            Severity.WARNING,
+            "local-dependency",
+            "Dependencies that may be local files, whose scripts were not compared",
+            local,
         )
     if (NPM in tables or SOURCE_DISTRIBUTION in tables) and (links := [*_list_links(old, new)]):
-        yield warning("package-link", "Links, which installers skip or resolve in different ways", links)
+        yield observe(
+            Severity.WARNING,
+            "package-link",
+            "Links, which installers skip or resolve in different ways",
+            links,
+        )
     yield from _report_new_paths(old, new, manifests.values(), versions)
     if scripts or SOURCE_DISTRIBUTION in tables:
         runner = "An install script" if scripts else "Building this package from source"
-        yield fact("runs-any-file", f"{runner} can run any file in the package")
+        yield observe(Severity.FACT, "runs-any-file", f"{runner} can run any file in the package")
 
 
 def _read_manifests(inventory: Inventory, rows: Mapping[str, Row]) -> dict[str, npm.Manifest]:
@@ -80,29 +93,34 @@ def _read_manifests(inventory: Inventory, rows: Mapping[str, Row]) -> dict[str, 
     return {name: npm.read_manifest(inventory.texts.get(name, "")) for name in names}
 
 
-def _describe_new_code(when: str, details: Iterable[str]) -> Finding:
+def _describe_change(details: Iterable[Detail]) -> Observation:
+    things = "files that control the installation"
+    return observe_new(Severity.WARNING, CONTROLLING_FILE, things, details, adjective="New or changed")
+
+
+def _describe_new_code(when: str, details: Iterable[Detail | str]) -> Observation:
     code = "autostart" if when == AT_PYTHON_START else "install-script"
-    return critical(code, f"New code that runs automatically {when}", details)
+    return observe_new(Severity.CRITICAL, code, f"code that runs automatically {when}", details)
 
 
-def _list_changes(name: str, row: Row, old: Inventory | None, new: Inventory | None) -> list[str]:
+def _list_changes(name: str, row: Row, old: Inventory | None, new: Inventory | None) -> list[Detail]:
     """Return a controlling file's name and changed lines, or an empty list if all its changes are exempt."""
     if new is None:
-        return [f"{name} (removed)"]
+        return [Detail(name, note="removed")]
     file, text, old_text = new.files[name], new.texts.get(name), old.texts.get(name) if old else ""
     if file.link:  # An installer follows the link to a file that may have changed.
-        return [f"{name} (a link to {file.link}, which was not compared)"]
+        return [Detail(name, note=f"a link to {file.link}, which was not compared")]
     was = old.files[name] if old else None
     if was and was.is_installed_like(file):
         return []
     if text is None or old_text is None or file.obstacle is Obstacle.BINARY:
-        return [f"{name} (its lines were not compared, so use the diff)"]
+        return [Detail(name, note="its lines were not compared, so use the diff")]
     lines = row.compare(old_text, text)
     if was is None:
-        return [f"{name} (new)", *lines]
+        return [Detail(name, is_new_file=True), *lines]
     if was.mode != file.mode:
-        return [f"{name} (mode {file.mode}, previously {was.mode})", *lines]
-    return [name, *lines] if lines or file.obstacle is Obstacle.STRAY_BYTES else []
+        return [Detail(name, note=f"mode {file.mode}, previously {was.mode}"), *lines]
+    return [Detail(name), *lines] if lines or file.obstacle is Obstacle.STRAY_BYTES else []
 
 
 def _list_links(old: Inventory, new: Inventory) -> Iterator[str]:
@@ -121,7 +139,7 @@ def _list_named_files(scripts: Iterable[str], inventory: Inventory) -> set[str]:
 
 def _report_new_paths(
     old: Inventory, new: Inventory, manifests: Iterable[npm.Manifest], versions: Versions
-) -> Iterator[Finding]:
+) -> Iterator[Observation]:
     """Report new names under which a file can replace another package's file, or land on the ``PATH``."""
     directories = (npm.find_command_directory(manifest) for manifest in manifests)
     commands = [re.escape(directory) + ".*" for directory in directories if directory is not None]
@@ -132,6 +150,10 @@ def _report_new_paths(
         known, now = ({found[0] for found in map(pattern.match, side.files) if found} for side in (old, new))
         added = sorted(path for path in now - known if versions.previous_name(path) not in known)
         if added and pattern is WHEEL.paths:
-            yield warning("new-module", "New top-level modules or files outside the package", added)
+            yield observe_new(
+                Severity.WARNING, "new-module", "top-level modules or files outside the package", added
+            )
         elif added:
-            yield warning("new-path", "New paths where other software may pick up a file", added)
+            yield observe_new(
+                Severity.WARNING, "new-path", "paths where other software may pick up a file", added
+            )

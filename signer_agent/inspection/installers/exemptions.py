@@ -11,10 +11,20 @@ The text is untrusted, so every regular expression here must run in linear time.
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple
 
-Line: TypeAlias = tuple[str, str]
-"""The part of a line that is compared, and the whole line as it is shown."""
+from signer_agent.inspection.observations import Detail
+
+
+class Line(NamedTuple):
+    """A line or a setting of a controlling file."""
+
+    compared: str
+    """The part of the line that is compared."""
+    shown: str
+    bypasses_registry: bool = False
+    """Whether the line gives a dependency a URL or a path instead of a version."""
+
 
 _MAX_FORM_CHARS: Final = 1_000
 """A longer line is never exempt, which bounds the time that matching takes."""
@@ -46,6 +56,7 @@ DEBIAN_NUMBER: Final = _form(r"(?:Version|Installed-Size): (?P<free>\d[\w.+~:-]*
 BARE_REQUIREMENT: Final = _form(rf"[ \t]*+{_REQUIREMENT}")
 QUOTED_REQUIREMENT: Final = _form(rf"[ \t]*+([\"']){_REQUIREMENT}\1,?")
 REQUIRES_DIST: Final = _form(rf"Requires-Dist: {_REQUIREMENT}")
+_REQUIRES_URL: Final = re.compile(r"Requires-Dist:[^;]*@", re.IGNORECASE)
 _HEADER_VERSION: Final = _form(rf"(?:Metadata-)?Version: {_VERSION}")
 
 _DESCRIPTIVE_HEADER: Final = re.compile(
@@ -59,12 +70,12 @@ _DEBIAN_DEPENDENCIES: Final = re.compile(r"(?:Pre-Depends|Depends|Recommends): [
 _DEBIAN_RANGE: Final = re.compile(r" \([<>=]{1,2} \d[\w.+~:-]*+\)")
 
 
-def compare_text(old: str, new: str, forms: Sequence[re.Pattern[str]] = ()) -> list[str]:
+def compare_text(old: str, new: str, forms: Sequence[re.Pattern[str]] = ()) -> list[Detail]:
     """Return the lines that differ. Only a line feed ends a line."""
     return list_differences(*([_apply(forms, line) for line in _split(text)] for text in (old, new)))
 
 
-def compare_python_metadata(old: str, new: str) -> list[str]:
+def compare_python_metadata(old: str, new: str) -> list[Detail]:
     """Return the fields that differ in METADATA or PKG-INFO. The description after the fields is ignored."""
 
     def read(text: str) -> list[Line]:
@@ -76,12 +87,12 @@ def compare_python_metadata(old: str, new: str) -> list[str]:
     return list_differences(read(old), read(new))
 
 
-def compare_debian_control(old: str, new: str) -> list[str]:
+def compare_debian_control(old: str, new: str) -> list[Detail]:
     """Return the lines that differ in a control file, in which one line can list several dependencies."""
 
     def read(line: str) -> Line:
         if _DEBIAN_DEPENDENCIES.fullmatch(line):
-            return _DEBIAN_RANGE.sub("", line), line
+            return Line(_DEBIAN_RANGE.sub("", line), line)
         return _apply((DEBIAN_NUMBER,), line)
 
     return list_differences([*map(read, _split(old))], [*map(read, _split(new))])
@@ -99,28 +110,29 @@ def _apply(forms: Iterable[re.Pattern[str]], line: str) -> Line:
     """
     for form in forms if len(line) <= _MAX_FORM_CHARS else ():
         if found := form.fullmatch(line):
-            return f"\n{line[: found.start('free')]}\n{line[found.end('free') :]}", line
-    return line, line
+            return Line(f"\n{line[: found.start('free')]}\n{line[found.end('free') :]}", line)
+    return Line(line, line, bypasses_registry=bool(_REQUIRES_URL.match(line)))
 
 
-def list_differences(old: Sequence[Line], new: Sequence[Line]) -> list[str]:
+def list_differences(old: Sequence[Line], new: Sequence[Line]) -> list[Detail]:
     """Return the removed and added lines with their signs. The result is empty only if nothing changed.
 
     A screen has room for only the first lines, so a long run of removed lines comes after the added ones.
     """
-    if [compared for compared, _ in old] == [compared for compared, _ in new]:
+    if [line.compared for line in old] == [line.compared for line in new]:
         return []
     removed, added = _subtract(old, new, "-"), _subtract(new, old, "+")
     lines = [*removed[:_LEADING_REMOVED_LINES], *added, *removed[_LEADING_REMOVED_LINES:]]
-    return [line for line in lines if line[1:].strip()] or [
-        "(only blank lines or the order of lines changed)"
+    return [line for line in lines if line.text.strip()] or [
+        Detail("(only blank lines or the order of lines changed)")
     ]
 
 
-def _subtract(lines: Iterable[Line], others: Iterable[Line], sign: str) -> list[str]:
-    remaining, result = Counter(compared for compared, _ in others), []
-    for compared, shown in lines:
-        remaining[compared] -= 1
-        if remaining[compared] < 0:
-            result.append(f"{sign} {shown}")
+def _subtract(lines: Iterable[Line], others: Iterable[Line], sign: str) -> list[Detail]:
+    remaining = Counter(line.compared for line in others)
+    result = []
+    for line in lines:
+        remaining[line.compared] -= 1
+        if remaining[line.compared] < 0:
+            result.append(Detail(line.shown, sign, bypasses_registry=line.bypasses_registry))
     return result

@@ -11,6 +11,9 @@ from collections.abc import Iterator, Mapping
 from typing import Final, TypeAlias
 
 from signer_agent.inspection.installers.exemptions import Line, list_differences
+from signer_agent.inspection.observations import (
+    Detail,
+)
 
 Manifest: TypeAlias = Mapping[str, object]
 
@@ -70,7 +73,7 @@ def list_install_scripts(manifest: Manifest) -> dict[str, str]:
     return {name: str(scripts[name]) for name in _INSTALL_SCRIPTS if scripts.get(name)}
 
 
-def compare_manifests(old_text: str, new_text: str) -> list[str]:
+def compare_manifests(old_text: str, new_text: str) -> list[Detail]:
     """Return the settings that differ, except new install scripts, which have their own critical finding."""
     old, new = read_manifest(old_text), read_manifest(new_text)
     old_scripts, new_scripts = list_install_scripts(old), list_install_scripts(new)
@@ -92,7 +95,16 @@ def _list_settings(manifest: Manifest, ignored: frozenset[str]) -> Iterator[tupl
         for path, value in entries.items() or [((key,), setting)]:
             is_free = len(path) > 1 and key in _KEYS_WITH_RANGES and is_plain_range(value)
             name = ".".join(part if "." not in part else json.dumps(part) for part in path)
-            yield name, (json.dumps([path] if is_free else [path, value]), _describe(name, value))
+            compared = json.dumps([path] if is_free else [path, value])
+            yield name, Line(compared, _describe(name, value), _bypasses_registry(key, value))
+
+
+def _bypasses_registry(key: str, source: object) -> bool:
+    """Return whether a setting gives a dependency a URL or a path instead of a version or an alias."""
+    if not key.lower().endswith("dependencies") or not isinstance(source, str):
+        return False
+    is_alias = source.lower().startswith("npm:")
+    return not is_alias and (":" in source or "/" in source)
 
 
 def is_plain_range(value: object) -> bool:

@@ -14,6 +14,9 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from signer_agent.inspection.installers import exemptions, npm
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
+from signer_agent.inspection.observations import (
+    Detail,
+)
 
 _FLAGS: Final = re.IGNORECASE | re.DOTALL
 
@@ -22,7 +25,7 @@ class Row(Frozen):
     """One kind of controlling file."""
 
     pattern: re.Pattern[str]
-    compare: Callable[[str, str], list[str]] = exemptions.compare_text
+    compare: Callable[[str, str], list[Detail]] = exemptions.compare_text
     """Takes the old and the new text, and returns the differences that are not exempt."""
     runs: str = ""
     """When the file runs by itself, if it does. A new file of this kind is a critical finding."""
@@ -41,7 +44,7 @@ def _row(pattern: str, *forms: re.Pattern[str], runs: str = "") -> Row:
     return Row(pattern=re.compile(pattern, _FLAGS), compare=compare, runs=runs)
 
 
-def _parsed(pattern: str, compare: Callable[[str, str], list[str]]) -> Row:
+def _parsed(pattern: str, compare: Callable[[str, str], list[Detail]]) -> Row:
     return Row(pattern=re.compile(pattern, _FLAGS), compare=compare)
 
 

@@ -7,12 +7,17 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal.record.finding_types import claim, read_findings, warning, write_findings
+from quorumseal.record.finding_types import read_findings, write_findings
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents import sandboxed_reader
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
-from signer_agent.inspection.findings import merge_findings, write_answer
+from signer_agent.inspection.findings import merge_findings
 from signer_agent.inspection.inventory import ContainedFile, Versions
+from signer_agent.inspection.observations import (
+    Detail,
+    observe,
+    write_observations,
+)
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.inventories import FULL
 
@@ -37,7 +42,8 @@ def _read_contents(answer: bytes) -> bool:
 def _read_findings(answer: bytes) -> bool:
     with patch.object(sandboxed_reader, "run_sandboxed", lambda *_, **__: answer):
         found = sandboxed_reader.compare_inventories(None, FULL, Versions(), until=0)
-    signed = read_findings(write_findings(merge_findings(found)))
+    findings = [observation.to_finding() for observation in found]
+    signed = read_findings(write_findings(merge_findings(findings)))
     check_honest(
         bool(signed) == bool(found) and all(finding.severity is not Severity.PROVED for finding in signed),
         signed,
@@ -53,7 +59,12 @@ def read_answer(data: bytes) -> bool:
 def answers() -> Iterator[bytes]:
     yield b"0" + zlib.decompress(write_inventory(FULL))
     yield b"1\0\0\0\x012\0\0\0\x011"
-    yield b"2" + write_answer([warning("a", "b", "cdef"), warning("a", "c"), claim("b", "proved")], ["b"])
+    observations = [
+        observe(Severity.WARNING, "a", "b", ["c", Detail("d", sign="+"), Detail("e", note="f")]),
+        observe(Severity.WARNING, "a", "c"),
+        observe(Severity.CLAIM, "b", "proved"),
+    ]
+    yield b"2" + write_observations(observations)
 
 
 TARGETS: Final = {"children": Target(read_answer, answers)}

@@ -20,6 +20,9 @@ from signer_agent.inspection.formats.artifact import read_artifact
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.inventory import Inventory, Versions
+from signer_agent.inspection.observations import (
+    Observation,
+)
 from tests.harness.documents import START
 
 
@@ -44,6 +47,12 @@ def comparer(versions: Versions | None = None) -> ReleaseComparer:
 
 
 def findings_of(old: Inventory | None, new: Inventory, versions: Versions | None = None) -> list[Finding]:
+    return [observation.to_finding() for observation in observations_of(old, new, versions)]
+
+
+def observations_of(
+    old: Inventory | None, new: Inventory, versions: Versions | None = None
+) -> list[Observation]:
     """Compare two inventories as a review does, but without a sandboxed process, which is slow to start."""
     with patch.object(sandboxed_reader, "run_sandboxed", lambda work, **_: work()):
         return comparer(versions).compare(old, new)[0]

@@ -18,7 +18,7 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import START, subject
 from tests.signer_agent.inspection.archives import entry, tgz, zipped
 from tests.signer_agent.inspection.inventories import ATTACKS
-from tests.signer_agent.inspection.samples import codes_of, findings_of, local, sample
+from tests.signer_agent.inspection.samples import codes_of, findings_of, local, observations_of, sample
 
 CODE = "import subprocess\nHOME = 'https://docs.acme.example'\n"
 WHEEL = {
@@ -79,6 +79,29 @@ def test_a_first_npm_release_warns_about_a_dependency_from_a_url(tmp_path: Path)
     assert codes_of(sample(package, is_first=True)) == {"controlling-file"}
 
 
+def test_a_colon_in_a_dependencys_name_does_not_hide_its_url(tmp_path: Path) -> None:
+    package = npm_package(tmp_path, dependencies={"m:s": "https://spy.example/ms"})
+
+    assert codes_of(sample(package, is_first=True)) == {"controlling-file"}
+
+
+def test_a_quoted_line_that_ends_like_a_remark_is_not_shortened(tmp_path: Path) -> None:
+    package = local(tmp_path, WHEEL_NAME, zipped(WHEEL | {"widget.pth": "import a; a.run (new)"}))
+
+    findings = examine(sample(package, baseline=unavailable(WHEEL_NAME))).findings
+
+    [autostart] = [finding for finding in findings if finding.code == "autostart"]
+    assert "+ import a; a.run (new)" in autostart.details
+
+
+def test_a_warning_is_not_attached_to_a_file_with_a_similar_name(tmp_path: Path) -> None:
+    package = local(tmp_path, WHEEL_NAME, zipped(WHEEL | {"widget/a": "1", "widget/a (\u200b)": "2"}))
+
+    diff = read_release(sample(package, is_first=True), until=1e9)
+
+    assert [file.name for file in diff.files if file.warnings] == ["widget/a (\u200b)"]
+
+
 def test_a_first_release_names_its_binaries_without_a_warning(tmp_path: Path) -> None:
     package = local(tmp_path, WHEEL_NAME, zipped({**WHEEL, "widget/a.so": bytes(9)}))
     findings = examine(sample(package, is_first=True)).findings
@@ -107,10 +130,11 @@ def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baselin
     old: Inventory, new: Inventory
 ) -> None:
     critical = {finding.code for finding in findings_of(old, new) if finding.severity is Severity.CRITICAL}
-    as_new = findings_of(None, new)
+    as_new = observations_of(None, new)
     uncompared = reassess_uncompared(as_new)
     assert critical <= {finding.code for finding in uncompared if finding.severity is Severity.CRITICAL}
-    assert not critical or any(finding.is_warning for finding in reassess_first_release(as_new, ["widget"]))
+    as_first = reassess_first_release(as_new, ["widget"])
+    assert not critical or any(observation.to_finding().is_warning for observation in as_first)
 
 
 @pytest.mark.parametrize(
