@@ -32,14 +32,15 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.summary_line import (
     Viewer,
     commands_after_expiry,
+    ended_headline,
     missing_text,
     request_line,
     selector_text,
 )
-from quorumseal.terminal.times import time_text
+from quorumseal.terminal.times import clock_text, time_text
 
 VETO_REASON_HINT: Final = "The reason for the veto is in the release's timeline."
-"""Stands in for the reason itself, which is text from a signer."""
+"""Replaces the reason itself, which is untrusted text from a signer."""
 _REQUESTER_INVITATION_DELAY: Final = timedelta(minutes=1)
 """Delays the requester's own invitation, because ``request`` usually submits their approval moments later."""
 _INVITATION_SUBJECTS: Final = {
@@ -127,7 +128,8 @@ class RequestEvents:
 
         That is either the summary of approvals to renew, or the alert about the request's open emergency.
         """
-        if not invitation.round.startswith(str(self._asked_at)) or self._request.action is not Action.RELEASE:
+        round_at = latest_round(self._asked_at, self._request.deadline, at=self._record.as_of)
+        if round_at != self._asked_at or self._request.action is not Action.RELEASE:
             return True
         steps = (step for step in self._record.next_steps if step.request == self._request.digest)
         informed = {name for step in steps if step.action is PendingAction.RENEW for name in step.signers}
@@ -186,7 +188,7 @@ class RequestEvents:
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
         steps = (step for step in self._record.next_steps if step.request == self._request.digest)
         able = frozenset(name for step in steps if step.action is PendingAction.VETO for name in step.signers)
-        until = time_text(end).rpartition(", ")[2]
+        until = clock_text(end)
         outcome = " ".join(self._predict_outcome())
         advice = "If you agree, do nothing. Otherwise, review the request and reject it."
         yield self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
@@ -240,11 +242,13 @@ class RequestEvents:
     def _ended_notice(self, at: datetime) -> Notification:
         request = self._request
         _, line = request_line(self._record, request, Viewer())
+        subject = ended_headline(self._record, request)
         is_emergency = request.action is Action.BREAK_GLASS
         if any(_have_failed_together(emergency, request) for emergency in self._emergencies):
             is_emergency, line = True, f"{line} Its emergency release will not take place."
         elif self._is_overtaken():
-            line = f"Break-glass is no longer needed for {self._name} because it has all regular approvals."
+            subject = f"Break-glass is no longer needed for {self._name}"
+            line = f"{subject} because it has all regular approvals."
         is_main = request.digest == self._record.main_request
         reader = Viewer(name=request.requester if request.action is Action.RELEASE else None)
         advice = dict(commands_after_expiry(self._record, reader) if is_main else ())
@@ -258,7 +262,7 @@ class RequestEvents:
             about=request.digest,
             at=at,
             to=everybody(self._state) if is_emergency else frozenset({request.requester}),
-            subject=line.removesuffix(".").partition(". ")[0].partition(" because ")[0],
+            subject=subject,
             paragraphs=(text, *advice),
             command=next(iter(advice.values()), f"quorumseal show {self._ceremony.release}"),
         )

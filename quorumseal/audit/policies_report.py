@@ -25,9 +25,9 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.policy import ReleaseKey, Rule
 from quorumseal.kernel.signers import Signer
-from quorumseal.messages.formatting import all_of
+from quorumseal.messages.formatting import all_of, fill_template
 from quorumseal.messages.policy_changes import change_text
-from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.messages.policy_warnings import TOO_FEW_HOLDERS
 from quorumseal.policy.policy_diff import compare_policies, is_weaker_rule, requires_less
 from quorumseal.policy.report_types import PolicyChange
 from quorumseal.policy.threshold_keys import find_weak_keys
@@ -166,7 +166,8 @@ def list_weak_keys(audit: AuditScope) -> Iterator[AuditRow]:
     for logged, successor in zip_longest(policies, policies[1:]):
         is_active = audit.period.overlaps(logged.entry.at, successor.entry.at if successor else None)
         for weak in find_weak_keys(logged.policy) if is_active else ():
-            if (message := notice_texts([weak])[0].partition(". ")[0]) not in reported:
+            message = fill_template(TOO_FEW_HOLDERS, weak.facts)
+            if message not in reported:
                 reported.add(message)
                 cells = {name: str(fact) for name, fact in weak.facts.items()}
                 yield AuditRow(at=logged.entry.at, severity=Severity.WARNING, message=message, cells=cells)

@@ -498,6 +498,24 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
 )
 # fmt: on
 
+ABOUT_COORDINATOR: Final = frozenset(
+    {
+        "caller.unknown",
+        "caller.version",
+        "ceremony.ended unexplained",
+        "coordinator.internal_error",
+        "coordinator.refused",
+        "message.unknown_field",
+        "proposal.log_key",
+        "service.unknown",
+        "storage.damaged",
+        "storage.failed",
+        "storage.missing",
+        "storage.no_room disk",
+        "storage.refused",
+    }
+)
+"""The errors in which a coordinator describes itself, so that their messages already name the source."""
 _DEFAULT_FACTS: Final = {
     "release": "this release",
     "product": "this product",
@@ -532,7 +550,7 @@ def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingErr
     row = error.code_and_cause if fill_row(EXPLANATIONS, error.code_and_cause, texts) else code
     reason, next_step, *_ = fill_row(EXPLANATIONS, row, texts) or _UNKNOWN
     # A coordinator's claim, such as "You have already approved", must not look like a locally verified fact.
-    if isinstance(error, CoordinatorError) and not reason.startswith("The coordinator"):
+    if isinstance(error, CoordinatorError) and row not in ABOUT_COORDINATOR:
         reason = f"The coordinator refused: {reason}"
     safe_facts = {
         name: text for name, text in facts.items() if isinstance(text, str) and _SAFE_ARGUMENT.fullmatch(text)

@@ -7,6 +7,15 @@ from typing import Final
 from quorumseal.messages.formatting import fill_template
 from quorumseal.policy.report_types import PolicyNotice
 
+# The doctor and the audit also show these parts of notices on their own.
+JOB_WITHOUT_ACCOUNT: Final = (
+    "No one can start the CI job for {product}, because the policy lists no account at {host}"
+)
+ADD_ACCOUNT_HINT: Final = 'To add an account, use the --account option of "quorumseal team roles".'
+TOO_FEW_HOLDERS: Final = (
+    "The release rule of {product} has {roles} roles, but its threshold key has only {holders} holders"
+)
+
 NOTICE_TEMPLATES: Final = {
     # Weak points of a policy.
     "expires_soon": "Nothing can be released from {expires:expiry} on, unless an administrator renews the "
@@ -33,8 +42,7 @@ NOTICE_TEMPLATES: Final = {
     "involves no fewer people than a regular release.",
     "break_glass_by_one_role": "All approvers of a break-glass release of {products:products} can have the "
     "same role. In a team of this size, consider requiring two different roles in the break-glass rule.",
-    "job_without_account": "No one can start the CI job for {product}, because the policy lists no account "
-    'at {host}. To add an account, use the --account option of "quorumseal team roles".',
+    "job_without_account": f"{JOB_WITHOUT_ACCOUNT}. {ADD_ACCOUNT_HINT}",
     "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
     # Classical keys.
     "classical_completion": "With your signature, this change depends on a classical key and is not "
@@ -44,8 +52,7 @@ NOTICE_TEMPLATES: Final = {
     "hybrid_key_lost": "A classical key replaces a hybrid key of {names:and}. A proof that needs the new "
     "key is not post-quantum.",
     # Release keys.
-    "too_few_holders": "The release rule of {product} has {roles} roles, but its threshold key has only "
-    "{holders} holders. At least one role therefore has no share of its own.",
+    "too_few_holders": f"{TOO_FEW_HOLDERS}. At least one role therefore has no share of its own.",
     "agents_needed": "No regular release of {product} can be approved, because too few approvers have a key "
     "on a computer. A phone cannot approve the releases of a product that has a threshold key.",
     "signatures_withdrawn": "The coordinator withdraws the old release key's signature files for all "

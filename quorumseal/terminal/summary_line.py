@@ -134,11 +134,23 @@ def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) 
     name = f"{record.product} {record.version}"
     if request.is_open and request.action is Action.BREAK_GLASS:
         return Severity.WARNING, f"Emergency: {name} {_waiting_text(record, request, viewer, brief=False)}."
-    if request.action is not Action.RELEASE or request.ratifies:
-        name = f"The {request.noun} {'on' if request.action is Action.HOLD else 'of'} {name}"
+    name = _request_name(record, request)
     if request.is_open:
         return Severity.WAITING, f"{name} {_waiting_text(record, request, viewer, brief=False)}."
     return Severity.FACT, f"{name} {_ended_text(request)}."
+
+
+def ended_headline(record: ReleaseRecord, request: RequestRecord) -> str:
+    """Say how a request ended, briefly enough for a subject line."""
+    return f"{_request_name(record, request)} {_ended_text(request, with_cause=False)}"
+
+
+def _request_name(record: ReleaseRecord, request: RequestRecord) -> str:
+    release = f"{record.product} {record.version}"
+    if request.action is Action.RELEASE and not request.ratifies:
+        return release
+    preposition = "on" if request.action is Action.HOLD else "of"
+    return f"The {request.noun} {preposition} {release}"
 
 
 def ratification_text(record: ReleaseRecord) -> str | None:
@@ -150,9 +162,10 @@ def ratification_text(record: ReleaseRecord) -> str | None:
     return f"Someone must request the ratification of {record.product} {record.version}. {outlook}"
 
 
-def _ended_text(request: RequestRecord) -> str:
+def _ended_text(request: RequestRecord, *, with_cause: bool = True) -> str:
     by = f" by {names_text(request.ended_by)}" if request.ended_by else ""
-    return ending_text(request.end_reason or EndReason.EXPIRED, is_interrupted=request.is_interrupted) + by
+    reason = request.end_reason or EndReason.EXPIRED
+    return ending_text(reason, is_interrupted=request.is_interrupted, with_cause=with_cause) + by
 
 
 def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:
@@ -163,14 +176,18 @@ def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer,
         return f"can be vetoed until {time_text(request.veto_deadline)}{'' if brief else outcome}"
     if request.is_in_veto_window:
         return "has reached its quorum, and can take effect at any moment unless someone vetoes it"
-    remaining = distance_text(request.deadline, at=record.as_of).replace("just now", "within a minute")
+    remaining = distance_text(request.deadline, at=record.as_of, if_close="within a minute")
     deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
     if not request.pending_approvers:
         return f"is still open, but no one is left who can approve it{deadline}"
-    missing = missing_text(request, viewer, limit=4)
+    awaited = _awaited_approvers_text(request, viewer, limit=4)
     if request.action is Action.BREAK_GLASS:
-        return f"needs approval now; {missing[3:]}" if brief else f"needs approval now. It {missing}"
-    return missing + deadline
+        return (
+            f"needs approval now; waiting {awaited}"
+            if brief
+            else f"needs approval now. It is waiting {awaited}"
+        )
+    return f"is waiting {awaited}{deadline}"
 
 
 def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
@@ -179,18 +196,22 @@ def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LIS
     The names are grouped by role if a single list would wrongly suggest that any of these people can
     provide the missing approvals.
     """
+    return f"is waiting {_awaited_approvers_text(request, viewer, limit=limit)}"
+
+
+def _awaited_approvers_text(request: RequestRecord, viewer: Viewer, *, limit: int) -> str:
     roles = [role for role in request.roles if role.pending_approvers and role.missing > 0]
     pending = request.pending_approvers
     if len({role.pending_approvers for role in roles}) < 2 or len(pending) <= request.missing:
-        return f"is waiting {awaited_text(pending, request.missing, viewer, limit=limit)}"
+        return awaited_text(pending, request.missing, viewer, limit=limit)
     if sum(len(role.pending_approvers) for role in roles) > limit:
         you = " (you can approve)" if viewer.name in pending else ""
-        return f"is waiting for {names_text(role.label for role in roles)}{you}"
+        return f"for {names_text(role.label for role in roles)}{you}"
     parts = (awaited_text(role.pending_approvers, role.missing, viewer) for role in roles)
     # If an approver has several roles, someone else can take their seat, and so free them for another role.
     others = sorted({*pending}.difference(*(role.pending_approvers for role in roles)))
     also = f" ({names_text(others, 'or', you=viewer.name, limit=limit)} can also approve)" if others else ""
-    return "is waiting " + ", and ".join(parts) + also
+    return ", and ".join(parts) + also
 
 
 def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:

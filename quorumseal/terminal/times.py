@@ -18,13 +18,20 @@ def day_text(at: datetime) -> str:
     return f"{utc.day} {utc:%b} {utc.year}"
 
 
+def clock_text(at: datetime) -> str:
+    """Format the UTC time of day of a timestamp, such as ``16:30 UTC``."""
+    return f"{at.astimezone(UTC):%H:%M} UTC"
+
+
 def time_text(at: datetime) -> str:
     """Format a timestamp as a UTC date and time, such as ``3 Nov 2026, 16:30 UTC``."""
-    return f"{day_text(at)}, {at.astimezone(UTC):%H:%M} UTC"
+    return f"{day_text(at)}, {clock_text(at)}"
 
 
-def distance_text(then: datetime, *, at: datetime) -> str:
+def distance_text(then: datetime, *, at: datetime, if_close: str = "just now") -> str:
     """Format ``then`` relative to ``at``, such as ``2 hours ago``, ``in 3 days``, or ``just now``.
+
+    If the two times are less than a minute apart, the result is ``if_close``.
 
     Past times are rounded down. Future times are rounded to the nearest unit, so that a deadline that was set
     three days ahead is not "in 2 days" a minute later. Below two days or two hours, the next smaller unit is
@@ -35,7 +42,7 @@ def distance_text(then: datetime, *, at: datetime) -> str:
             return f"{count_text((at - then) // length, unit)} ago"
         if then - at >= (length if unit == "minute" else 2 * length):
             return f"in {count_text(round((then - at) / length), unit)}"
-    return "just now"
+    return if_close
 
 
 def duration_text(duration: timedelta) -> str:

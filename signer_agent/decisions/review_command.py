@@ -103,30 +103,30 @@ def run(options: Options) -> int:
             )
         if review.has_diff and not options.diff:
             screen.command("To view the diff:", context.repeat_command("--diff"))
-        label, arguments = _next_step(review, sources, is_named=options.request is not None)
-        if review.warnings and arguments.startswith("approve "):
+        label, verb, arguments = _next_step(review, sources, is_named=options.request is not None)
+        if review.warnings and verb == "approve":
             which = release.argument + (f" {request_option(ceremony.request)}" if options.request else "")
             screen.command("To reject the request:", context.command(f"reject {which} --reason TEXT"))
-        screen.command(label, context.command(arguments))
+        screen.command(label, context.command(f"{verb} {arguments}"))
     return ExitCode.DONE
 
 
-def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str]:
-    """Return the label and arguments of the next command, without suggesting an approval that would fail."""
+def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str, str]:
+    """Return the next command's label, verb, and arguments. Never suggest an approval that would fail."""
     request, codes = review.request, {finding.code for finding in review.warnings}
     which = ReleaseId.of(request).argument + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
-        return "Upgrade Quorumseal, and then review the request again:", f"review {which}"
+        return "Upgrade Quorumseal, and then review the request again:", "review", which
     if not request.action.releases:
-        return "To approve the request:", f"{request.action} {which} --reason TEXT"
+        return "To approve the request:", request.action, f"{which} --reason TEXT"
     if review.job_error and review.job_error.code == "job.token":
-        return "To reject the request:", f"reject {which} --reason TEXT"
+        return "To reject the request:", "reject", f"{which} --reason TEXT"
     if review.job_error:
-        return "When the CI job's token can be verified, review the request again:", f"review {which}"
+        return "When the CI job's token can be verified, review the request again:", "review", which
     if OTHER_BYTES in codes:
-        return "If your copy is correct, reject the request:", f"reject {which} --reason TEXT"
+        return "If your copy is correct, reject the request:", "reject", f"{which} --reason TEXT"
     if FILES_MISSING in codes and all(subject.uri for subject in request.artifacts):
-        return "When you can access the registry, review the request again:", f"review {which}"
+        return "When you can access the registry, review the request again:", "review", which
     if FILES_MISSING in codes:
-        return "To check your copies of the files:", f"review {which} FILE"
-    return "To approve the request:", " ".join(["approve", which, *map(shell_quote, sources.paths)])
+        return "To check your copies of the files:", "review", f"{which} FILE"
+    return "To approve the request:", "approve", " ".join([which, *map(shell_quote, sources.paths)])

@@ -21,8 +21,8 @@ from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
-from quorumseal.messages.formatting import unconfirmed_texts
-from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.messages.formatting import fill_template, unconfirmed_texts
+from quorumseal.messages.policy_warnings import ADD_ACCOUNT_HINT, JOB_WITHOUT_ACCOUNT
 from quorumseal.platforms.files import find_directory_fix
 from quorumseal.platforms.support import check_unix
 from quorumseal.policy.fingerprints import fingerprint
@@ -154,8 +154,7 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     state, at = agent.state, datetime.now(UTC)
     yield from (failed_check(*unconfirmed_texts(late)) for late in state.lagging_publishers if late.due <= at)
     for job in find_jobs_without_account(state.policy):
-        problem, _, next_step = notice_texts([job])[0].partition(". ")
-        yield warning(problem, next_step)
+        yield warning(fill_template(JOB_WITHOUT_ACCOUNT, job.facts), ADD_ACCOUNT_HINT)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
         yield failed_check(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)

@@ -10,8 +10,8 @@ import pytest
 import quorumseal
 from quorumseal.cli.command_table import COMMANDS
 from quorumseal.cli.options import home_option
-from quorumseal.errors import QuorumsealError
-from quorumseal.messages.errors import EXPLANATIONS, explain_to_member
+from quorumseal.errors import CoordinatorError, QuorumsealError
+from quorumseal.messages.errors import ABOUT_COORDINATOR, EXPLANATIONS, explain_to_member
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.extensions_and_reports import check_open
 
@@ -79,3 +79,17 @@ def test_suggested_commands_replace_unsafe_coordinator_text_with_a_placeholder(
     explained = explain_to_member(QuorumsealError("decision.repeated", release=release), option)
     assert explained.command == f"quorumseal show {shown} --home 'my home'"
     assert explained.reason.isprintable()
+
+
+def test_a_coordinators_claim_names_its_source() -> None:
+    error = explain_to_member(CoordinatorError("request.already_approved", release="widget@1.0"))
+
+    assert error.reason.startswith("The coordinator refused: ")
+
+
+@pytest.mark.parametrize("code", sorted(ABOUT_COORDINATOR))
+def test_an_error_is_exempt_from_naming_its_source_only_if_it_is_about_the_coordinator(code: str) -> None:
+    reasons = [row[1] for row in EXPLANATIONS if row[0] == code]
+
+    assert reasons
+    assert all(reason.startswith("The coordinator") for reason in reasons)
