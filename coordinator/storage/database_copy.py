@@ -45,7 +45,7 @@ def copy_database(source_engines: Engines, target_engines: Engines) -> str | Non
 
 
 def copy_key_values(source_engines: Engines, target_engines: Engines, *, omitted: Collection[str]) -> None:
-    """Copy key-value items, except the omitted kinds, into an SQLite database. They replace existing items."""
+    """Copy key-value items, except the omitted kinds, into an SQLite database, replacing existing items."""
     with source_engines.reading() as source, target_engines.writing() as target:
         for rows in read_rows(source, papers):
             if wanted := [row._asdict() for row in rows if row.kind not in omitted]:

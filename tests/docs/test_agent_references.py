@@ -72,6 +72,8 @@ def code_expressions(tree: ast.AST) -> Iterator[ast.expr]:
                 yield from (keyword.value for keyword in node.keywords if keyword.arg == "code")
             elif isinstance(node.func, ast.IfExp) or ast.unparse(node.func) in FINDING_HELPERS:
                 yield from node.args[:1]
+            elif ast.unparse(node.func) in ("observe", "observe_new"):
+                yield node.args[1]
         elif isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "code":
             yield from (node.value.body, node.value.orelse) if isinstance(node.value, ast.IfExp) else ()
         elif isinstance(node, ast.For) and re.match(r"\((code|kind), text", ast.unparse(node.target)):
@@ -84,10 +86,9 @@ def codes_in_source() -> set[str]:
     texts = [
         text
         for text in texts
-        if re.search(r"finding_types|inspection\.findings|^class Finding", text, re.MULTILINE)
+        if re.search(r"finding_types|inspection\.(findings|observations)|^class Finding", text, re.MULTILINE)
     ]
-    npm = (PROJECT / "signer_agent/inspection/installers/npm.py").read_text()
-    constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"$', "\n".join([*texts, npm])))
+    constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"$', "\n".join(texts)))
     page = (PROJECT / "quorumseal/pages/phone/findings.js").read_text()
     codes = set(re.findall(r"makeFinding\('([a-z-]+)'", page))
     for expression in (found for text in texts for found in code_expressions(ast.parse(text))):
