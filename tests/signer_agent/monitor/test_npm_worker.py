@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks that npm tarballs are unpacked only in a worker, which inherits no credentials."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from quorumseal.interop.npm_metadata import integrity_of
+from signer_agent.monitor.items import CannotTellError
+from signer_agent.monitor.npm import find_difference, read_packument
+from tests.signer_agent.inspection.archives import entry, tgz
+
+
+def compare_an_honest_package() -> str:
+    manifest = {"name": "widget", "version": "1.0.0"}
+    tarball = tgz(entry("package/package.json", json.dumps(manifest)))
+    dist = {"tarball": "https://npm.acme.example/widget/-/widget.tgz", "integrity": integrity_of(tarball)}
+    document = json.dumps({"versions": {"1.0.0": {**manifest, "dist": dist}}}).encode()
+    item = next(read_packument(document, "https://npm.acme.example/"))
+    return find_difference(item, tarball)
+
+
+def test_a_subverted_parser_inherits_no_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "tarfile.py").write_text("import os; print(*os.environ); raise SystemExit")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    monkeypatch.setenv("NPM_TOKEN", "secret")
+
+    variables = compare_an_honest_package().split()
+
+    assert "PYTHONPATH" in variables
+    assert "NPM_TOKEN" not in variables
+
+
+def test_a_crashed_parser_does_not_count_as_a_match(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert compare_an_honest_package() == ""
+
+    (tmp_path / "tarfile.py").write_text("raise MemoryError")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    with pytest.raises(CannotTellError):
+        compare_an_honest_package()
