@@ -98,7 +98,7 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
         reason = os.strerror(error.errno or 0)
         yield failed_check(f"The coordinator cannot listen on {settings.listen}: {reason}", next_step)
     command = settings.directory.command("coordinator run")
-    next_step = "If it runs as a service, start that service. Otherwise, run"
+    next_step = "Start its service if it has one, or run"
     yield failed_check("The coordinator is not running", next_step, command)
 
 

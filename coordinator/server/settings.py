@@ -99,9 +99,16 @@ class DataDirectory(Frozen):
 
     def command(self, arguments: str) -> str:
         """Return a complete ``quorumseal`` command for the user to paste, with ``--data-dir`` if needed."""
-        return f"quorumseal {arguments}" + (
-            f" --data-dir {shell_quote(str(self.path))}" if self.is_named else ""
-        )
+        start_command = os.environ.get("QUORUMSEAL_START_COMMAND")
+        if start_command and arguments == "coordinator run" and not self.is_named:
+            return start_command
+
+        command = f"quorumseal {arguments}"
+        if self.is_named:
+            command += f" --data-dir {shell_quote(str(self.path))}"
+
+        prefix = os.environ.get("QUORUMSEAL_COMMAND_PREFIX")
+        return f"{prefix} {command}" if prefix else command
 
     def complete(self, error: UserFacingError) -> UserFacingError:
         """Add ``--data-dir`` to an error's suggested command, since lower layers do not know the path."""

@@ -12,7 +12,7 @@ import pytest
 
 from coordinator.server.services import SERVICES
 from coordinator.server.settings import in_directory, read_settings
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.report_types import PolicyError
@@ -129,6 +129,27 @@ def test_the_data_directory_comes_from_quorumseal_data_dir_and_not_the_old_varia
     monkeypatch.setenv(variable, "data")
     with in_directory(None) as directory:
         assert directory.path == Path(expected)
+
+
+@pytest.mark.parametrize(
+    ("directory", "command", "expected"),
+    [
+        (None, "quorumseal coordinator restore", "as-coordinator quorumseal coordinator restore"),
+        (None, "quorumseal coordinator run", "docker compose up"),
+        ("trial", "quorumseal coordinator run", "as-coordinator quorumseal coordinator run --data-dir trial"),
+        (None, "quorumseal policy sign", "quorumseal policy sign"),
+    ],
+)
+def test_only_the_operators_suggested_commands_are_adapted_to_the_deployment(
+    monkeypatch: pytest.MonkeyPatch, directory: str | None, command: str, expected: str
+) -> None:
+    monkeypatch.setenv("QUORUMSEAL_COMMAND_PREFIX", "as-coordinator")
+    monkeypatch.setenv("QUORUMSEAL_START_COMMAND", "docker compose up")
+
+    with pytest.raises(UserFacingError) as raised, in_directory(directory):
+        raise UserFacingError("backup.unusable", "It failed", "Run:", command=command)
+
+    assert raised.value.command == expected
 
 
 @pytest.mark.parametrize("value", ["plain", '"\\ä\n\x1b\x7f', ["\x1b", "b"]])
