@@ -178,7 +178,7 @@ def back_up_twice(server: Server) -> str:
 
 def check_that_a_backup_to_a_full_disk_names_the_cause(server: Server) -> None:
     server.run("mount -t tmpfs -o size=1m,mode=700 tmpfs /srv/backups")
-    assert "No space left on device" in server.run("quorumseal-backup", exit_code=1)
+    assert "a tenth of the disk must stay free" in server.run("quorumseal-backup", exit_code=1)
 
     # A new backup would reset the alert for a missing backup, although nothing was stored.
     describe_backup = "as-coordinator stat --format=%y outgoing.backup 2>/dev/null"

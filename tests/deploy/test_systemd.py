@@ -6,6 +6,7 @@ adapted to the deployment, the tests adapt it as docs/how-to/operations.md descr
 """
 
 import re
+import shlex
 from collections.abc import Iterator
 from typing import Final
 
@@ -52,6 +53,7 @@ class Deployment:
         installation = block(DEPLOY, "python3 -m venv")
         self.server.run(installation)
         self.agents.run("\n".join(installation.splitlines()[:3]).replace("coordinator.txt", "programs.txt"))
+        self.agents.run(block(DEPLOY, "install deploy/systemd/as-agent"))
         lab.install_client()
         invitations = self.server.run(block(DEPLOY, "as-coordinator quorumseal coordinator init"))
         self.start_services()
@@ -116,13 +118,14 @@ def acme() -> Iterator[Deployment]:
 
 
 def add_publisher(acme: Deployment) -> None:
-    """Follow the instructions in the unit file, and then give the publisher access to its directory."""
-    unit = (DOCS.parent / "deploy/systemd/quorumseal-agent@.service").read_text()
-    join, enable = (line.replace("builder", "publisher") for line in re.findall(r"(?m)^#   (.*)", unit))
-    acme.add_machine("publisher", "publishers", f"/opt/quorumseal/bin/{join}")
+    """Start the publisher, and then give it access to its directory."""
+    join, enable = block(DEPLOY, "as-agent publisher quorumseal join").splitlines()
+    acme.add_machine("publisher", "publishers", join)
     commands = block(DIRECTORY, "[publish.widget-downloads]")
-    acme.agents.run(f"cat >>{PUBLISHER_HOME}/agent.toml <<'END'\n{commands}END")
-    acme.agents.run(f"{command('how-to/run-agent.md', 'cp deploy/systemd')}\n{enable}")
+    acme.agents.run("as-agent publisher cat agent.toml >/root/agent.toml")
+    acme.agents.run(f"cat >>/root/agent.toml <<'END'\n{commands}END")
+    acme.agents.run("tar -c -C /root agent.toml | as-agent publisher tar -x")
+    acme.agents.run(enable)
     target = block(DIRECTORY, "[targets.widget-downloads]").replace(".tar.gz", ".txt")
     acme.signers.run("alice", f"policy show --toml >{TEAM}/policy.toml")
     acme.lab.run(f"cat >>{TEAM}/policy.toml <<'END'\n{target}END")
@@ -130,7 +133,7 @@ def add_publisher(acme: Deployment) -> None:
 
     # Every user may write to this directory, so only the unit's sandbox stops the publisher.
     acme.agents.run("install -d -m 1777 /srv/downloads; systemctl restart quorumseal-agent@publisher")
-    doctor = f"{block(DEPLOY, 'systemd-run')}quorumseal doctor"
+    doctor = command(DEPLOY, "as-agent publisher quorumseal doctor")
     acme.agents.wait_for("journalctl -u quorumseal-agent@publisher -I | grep 'is following'")
     assert "The running publisher cannot write to /srv/downloads" in acme.agents.run(doctor, exit_code=3)
 
@@ -165,8 +168,8 @@ def restore_on_a_new_server(acme: Deployment) -> None:
     acme.signers.run("carol", command(BACKUP, "quorumseal fetch --log").removeprefix("quorumseal "))
     acme.lab.run(f"cp {TEAM}/carol.transfer {OFFSITE}/1.1/status.json {OFFSITE}/backups")
     # The publisher acted last, because it logged a receipt after Carol's approval.
-    acme.agents.run(f"{block(DEPLOY, 'systemd-run')}quorumseal fetch --log publisher.transfer")
-    acme.agents.run(f"cp {PUBLISHER_HOME}/publisher.transfer {OFFSITE}/backups")
+    acme.agents.run("as-agent publisher quorumseal fetch --log publisher.transfer")
+    acme.agents.run(f"as-agent publisher cat publisher.transfer >{OFFSITE}/backups/publisher.transfer")
     acme.server.run(f"cp -r {OFFSITE}/saved-keys ~; cp -r {OFFSITE}/backups ~/restore")
     acme.server.run(block(BACKUP, "<~/saved-keys/keys.tar"))
     acme.server.run(block(BACKUP, "restore restore/*"))
@@ -216,6 +219,31 @@ def test_the_operators_commands_get_the_sandbox_of_the_service_and_no_terminal(a
     assert re.findall(r"/dev/\w+|pipe", streams) == ["/dev/null", "pipe", "pipe"]
 
 
+def test_a_link_in_an_agents_home_does_not_make_root_read_or_plant_a_file(acme: Deployment) -> None:
+    acme.agents.run("as-agent hostile ln -s /etc/shadow widget.share")
+    assert "Permission denied" in acme.agents.run("as-agent hostile cat widget.share", exit_code=1)
+
+    acme.agents.run("as-agent hostile ln -s /etc/planted README.md")
+    acme.agents.run("tar -c README.md | as-agent hostile tar -x")
+    acme.agents.run("test ! -e /etc/planted")
+
+
+def test_an_agents_command_can_prompt_but_cannot_control_the_terminal_of_root(acme: Deployment) -> None:
+    def at_terminal(script: str, exit_code: int = 0) -> str:
+        line = shlex.quote(f"tty; as-agent hostile sh -c {shlex.quote(script)}")
+        return acme.agents.run(
+            f"script -qec {line} /dev/null < <(while echo y; do sleep 1; done)", exit_code=exit_code
+        )
+
+    prompted = at_terminal('tty; read answer </dev/tty; echo "answer=$answer"')
+    assert "answer=y" in prompted
+    assert len(set(re.findall(r"/dev/pts/\d+", prompted))) == 2
+
+    attacked = at_terminal(r"printf '\033]52;attack' >/dev/tty", exit_code=1)
+    assert "?]52;attack" in attacked
+    assert "\x1b" not in attacked
+
+
 def test_releases_are_delivered_before_and_after_a_restore_and_an_upgrade(acme: Deployment) -> None:
     add_publisher(acme)
     acme.release_and_deliver("1.0")
@@ -238,7 +266,7 @@ def test_holders_under_the_agent_unit_create_a_threshold_key_and_sign(acme: Depl
     """The guide's questions are answered with options, because no terminal is attached."""
 
     def on_holder(name: str, line: str) -> str:
-        return f"{block(THRESHOLD, 'systemd-run')}{line}".replace("sec-1", name).strip()
+        return f"{block(THRESHOLD, 'quorumseal()')}{line}".replace("sec-1", name).strip()
 
     holders, create = ("eng-1", "sec-1", "rel-1"), command(THRESHOLD, "quorumseal release-key create")
     join, *start = block(THRESHOLD, "quorumseal join").splitlines()
@@ -252,8 +280,9 @@ def test_holders_under_the_agent_unit_create_a_threshold_key_and_sign(acme: Depl
     accept = f"{command(THRESHOLD, 'quorumseal release-key accept')} --code {acme.code()} --yes"
     for name in holders:
         acme.agents.run(on_holder(name, accept))
-    public_key = "/var/lib/quorumseal-agent/sec-1/public-keys/widget/acme.pem"
-    acme.agents.wait_for(on_holder("sec-1", f"{accept}; cp {public_key} {OFFSITE}"))
+    copy_key = f"as-agent sec-1 cat public-keys/widget/acme.pem >{OFFSITE}/acme.pem"
+    acme.agents.wait_for(on_holder("sec-1", f"{accept}; {copy_key}"))
+    acme.agents.run(f"cd /root; {block(THRESHOLD, 'cat widget.share')}test -s widget.share")
 
     acme.signers.release("2.0")
     signatures = f"{TEAM}/widget@2.0.signatures"

@@ -33,7 +33,7 @@ def test_a_running_agent_reports_what_is_waiting(team: ProcessOrg) -> None:
     team.release("1.0", approvers="")
     guide.run("bob", "quorumseal doctor")
     stop_after(guide.start("bob", "quorumseal agent run"), "quorumseal approve widget@1.0")
-    guide.check_all_ran("quorumseal join --home")  # This needs systemd.
+    guide.check_all_ran("as-agent witness quorumseal join")  # This needs systemd.
 
 
 def test_an_air_gapped_signer_approves_with_transfer_files(team: ProcessOrg) -> None:
