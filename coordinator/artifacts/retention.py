@@ -16,9 +16,9 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import approved_request, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
-from quorumseal.rules.approval_renewal import find_interrupted
 from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
 from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.work import list_interrupted_work
 from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
 _KEPT_BASELINES: Final = 2
@@ -35,7 +35,7 @@ def hashes_of(request: Request) -> list[bytes]:
 
 def find_unapproved(state: LogState, history: LogHistory, *, at: datetime) -> dict[str, list[bytes]]:
     """Map each requester to the files of their open requests and of those that a policy change ended."""
-    interrupted = (ceremony for ceremony, _ in find_interrupted(state, history, at=at))
+    interrupted = list_interrupted_work(state, history, at=at)
     found = defaultdict[str, list[bytes]](list)
     for ceremony in (*interrupted, *state.open_ceremonies.values()):
         found[ceremony.request.signer] += hashes_of(ceremony.request)

@@ -13,10 +13,9 @@ from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import LoggedPolicy
-from quorumseal.rules.approval_renewal import find_backlog
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.policy_settings import unblocks_of
-from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import day_text, time_text
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
@@ -26,27 +25,6 @@ _BLOCKED_KEY_TEXT: Final = (
     "Approvals that this key signed no longer count toward open requests."
     " The policy administrators must revoke or unblock the key."
 )
-_BACKLOG_MESSAGES: Final = {
-    "resume": (
-        "Resume {} after a policy change",
-        "One command resumes all of your requests.",
-        "quorumseal request --reapprove",
-        timedelta(0),
-    ),
-    "rerun-job": (
-        "Rerun the CI jobs of {} after a policy change",
-        "The coordinator could not resume these requests, so their CI jobs must run again.",
-        "",
-        timedelta(minutes=1),
-    ),
-    "renew": (
-        "Renew your approval of {} after a policy change",
-        "The requests are open again. One command renews your approvals without a second review.",
-        "quorumseal approve --reapprove",
-        timedelta(minutes=1),
-    ),
-}
-"""Subject, advice, command, and delay. The delay lets a whole batch of requests be resumed first."""
 
 
 def draw_policy_events(
@@ -55,7 +33,6 @@ def draw_policy_events(
     """Yield the notifications about the policy that currently apply, including those already sent."""
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
-    yield from _draw_backlog(state, history, at)
     for pending in state.lagging_publishers:
         finding, next_step = unconfirmed_texts(pending)
         yield Notification(
@@ -120,29 +97,6 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
             paragraphs=(text,),
             command="quorumseal policy show",
         )
-
-
-def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterator[Notification]:
-    """Each person gets one message about all of their interrupted requests, instead of one per request."""
-    backlog = find_backlog(state, history, at=at)
-    backlog_by_kind = {"resume": backlog.to_resume, "rerun-job": backlog.to_rerun, "renew": backlog.to_renew}
-    for kind, ceremonies_by_person in backlog_by_kind.items():
-        subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
-        for name, ceremonies in ceremonies_by_person.items():
-            newest = max(ceremonies, key=lambda ceremony: ceremony.chain[0].position)
-            releases = names_text([ceremony.release for ceremony in ceremonies], limit=_MAX_LISTED_RELEASES)
-            due = time_text(min(ceremony.deadline for ceremony in ceremonies))
-            yield Notification(
-                kind=kind,
-                about=f"{state.policy.digest} {newest.request.digest}",
-                at=max(ceremony.ended_at or ceremony.chain[0].entry.at for ceremony in ceremonies) + delay,
-                to=frozenset({name}),
-                subject=subject.format(count_text(len(ceremonies), "request")),
-                paragraphs=(
-                    f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
-                ),
-                command=command,
-            )
 
 
 def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) -> Notification:

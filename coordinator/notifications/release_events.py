@@ -18,7 +18,8 @@ from coordinator.notifications.request_events import (
 from quorumseal.channels.notification import AUDIT, Notification, everybody, half_time, latest_round
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState

@@ -17,7 +17,8 @@ from typing import Final
 from quorumseal.channels.notification import Notification, everybody, half_time, latest_round, members
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord, RequestRecord
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.delivery import predict_emergency
@@ -28,10 +29,10 @@ from quorumseal.rules.pending_approvers import (
     who_could_veto,
 )
 from quorumseal.statements.policy_settings import EVERYONE
+from quorumseal.terminal.duty_text import next_commands
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.summary_line import (
     Viewer,
-    commands_after_expiry,
     ended_headline,
     missing_text,
     request_line,
@@ -131,8 +132,7 @@ class RequestEvents:
         round_at = latest_round(self._asked_at, self._request.deadline, at=self._record.as_of)
         if round_at != self._asked_at or self._request.action is not Action.RELEASE:
             return True
-        steps = (step for step in self._record.next_steps if step.request == self._request.digest)
-        informed = {name for step in steps if step.action is PendingAction.RENEW for name in step.signers}
+        informed: set[str] = set()
         for emergency in (
             other for other in self._emergencies if other.is_open and not self._request.ratifies
         ):
@@ -251,7 +251,7 @@ class RequestEvents:
             line = f"{subject} because it has all regular approvals."
         is_main = request.digest == self._record.main_request
         reader = Viewer(name=request.requester if request.action is Action.RELEASE else None)
-        advice = dict(commands_after_expiry(self._record, reader) if is_main else ())
+        advice = dict(next_commands(self._record, reader) if is_main else ())
 
         text = f"{line} It was requested by {self._requester()}."
         if request.vetoed_by:

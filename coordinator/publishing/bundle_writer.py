@@ -27,6 +27,7 @@ from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.awaited_holders import WAITING
 from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.replay.ceremony_state import load_ceremony
@@ -34,7 +35,6 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.rules.bundle_builder import bundle_name, changes_publication, witnessed_since
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.threshold.waiting import WAITING
 
 _NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 _READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC

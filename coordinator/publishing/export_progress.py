@@ -7,8 +7,8 @@ from typing import Final
 from coordinator.publishing.release_scans import Scan
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
+from quorumseal.record.awaited_holders import AwaitedHolder
 from quorumseal.release_key import DIRECTORY
-from quorumseal.threshold.waiting import AwaitedHolder
 
 CURSOR_KEY: Final = "agenda"
 """The database key under which the ``ExportCursor`` is stored."""

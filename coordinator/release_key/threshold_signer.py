@@ -17,6 +17,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.messages.holders import HoldersAwaitedError
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.release_key.signatures import certificate_message
 from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.replay.log_state import LogState
@@ -24,7 +25,6 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.policy_settings import ThresholdKey, agent_keys_of, threshold_keys_of
 from quorumseal.system.services import reporting
 from quorumseal.threshold.frost import SigningRound, check_scalar, read_commitment
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
 
 CERTIFICATES: Final = "the public key files"
 """The name under which the signatures of the keys' OpenPGP certificates are stored and reported."""

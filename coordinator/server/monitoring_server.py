@@ -47,12 +47,12 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.messages.holders import HoldersAwaitedError
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.record.awaited_holders import WAITING
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import host_of
 from quorumseal.statements.size_limits import MAX_STATUS_BYTES
 from quorumseal.system.files import on_os_error, read_bytes, replace_file
 from quorumseal.system.services import SERVICE_FAILED
-from quorumseal.threshold.waiting import WAITING
 
 _ADDRESS_FILE: Final = "health-address"
 _CHALLENGE: Final = "Quorumseal-Challenge"

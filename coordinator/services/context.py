@@ -29,12 +29,12 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import read_entry
 from quorumseal.messages.holders import HoldersAwaitedError
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.awaited_holders import AwaitedHolder
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.attachments import Attachment
-from quorumseal.threshold.waiting import AwaitedHolder
 
 MAX_PAUSE_SECONDS: Final = 60.0
 """The longest delay between two attempts at a task that keeps failing."""

@@ -2,7 +2,7 @@
 """Lets the coordinator sign a release request for a CI job whose OIDC token satisfies the policy.
 
 The coordinator also resumes the release requests of CI jobs that a policy change has interrupted. A job has
-no key and has usually finished, so it cannot run ``request --reapprove``. The coordinator repeats the request
+no key and has usually finished, so it cannot repeat its request. The coordinator repeats the request
 with the job's original token instead. Approvers do not need to trust a repeated request, because each agent
 checks the job's token again under the new policy.
 """
@@ -54,8 +54,12 @@ from quorumseal.rpc.json_messages import read_object
 from quorumseal.rpc.protobuf_conversion import at_most
 from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
-from quorumseal.rules.approval_renewal import draft_resumed_request, find_interrupted, first_requested_at
 from quorumseal.rules.deadlines import plan_times
+from quorumseal.rules.job_resumption import (
+    draft_resumed_request,
+    first_requested_at,
+    list_resumable,
+)
 from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.statements.notes import TOKEN_FILE, Evidence, RequestNotes, attachments_of, require_readable
 from quorumseal.system.services import reporting
@@ -103,10 +107,10 @@ class JobResumer:
             self._position += len(entries)
             return
         with self._context.log() as (state, history):
-            interrupted = find_interrupted(state, history, at=self._context.now())
+            resumable = list(list_resumable(state, history, at=self._context.now()))
         temporary_failure = None
-        for ceremony, is_resumable in interrupted:
-            if is_resumable and ceremony.ceremony.request_key == Key.of(self._key.public):
+        for ceremony in resumable:
+            if ceremony.ceremony.request_key == Key.of(self._key.public):
                 try:
                     self._resume(ceremony, state)
                 except QuorumsealError as error:

@@ -36,7 +36,7 @@ _IMPOSTOR: Final = (
 )
 _UPGRADE: Final = ("Ask the operator whether the coordinator runs the same version of Quorumseal as you do.",)
 _UPGRADE_COORDINATOR: Final = ("Ask the operator to upgrade Quorumseal, and then run the command again.",)
-_REVIEW_AGAIN: Final = ("Review the request again, and approve it without --reapprove.",)
+_OWN_BUILD: Final = ("To request it with your own copies of the files, run:", "request {release} FILE")
 _TARGETS: Final = (
     "Add the file, or make the version match the file names. To see the targets, run:",
     "policy show",
@@ -211,16 +211,14 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("decision.unreviewed",
      "A passkey cannot approve {release} until someone other than the requester has approved on a computer",
      "To see who can approve it, run:", "show {release}"),
-    ("decision.renewal rejected", "The request was rejected or canceled", *_REVIEW_AGAIN),
-    ("decision.renewal request", "The request is not an unchanged continuation of the one that was approved",
-     *_REVIEW_AGAIN),
-    ("decision.renewal source", "The new policy specifies a different source repository", *_REVIEW_AGAIN),
-    ("decision.renewal targets", "The new policy changes where the release is published", *_REVIEW_AGAIN),
-    ("decision.renewal baseline",
-     "A release that the request may have been compared with is revoked, on hold, or invalid",
-     *_REVIEW_AGAIN),
-    ("decision.renewal key", "This key did not approve the interrupted request", *_REVIEW_AGAIN),
-    ("decision.renewal", "The approval does not match the earlier approval that it renews", *_REVIEW_AGAIN),
+    ("request.not_repeatable author", "Only the person who requested the files of {release} can repeat them",
+     *_OWN_BUILD),
+    ("request.not_repeatable key",
+     "The earlier files of {release} cannot be reused, because their requester's key was blocked or removed",
+     *_OWN_BUILD),
+    ("request.not_repeatable objection",
+     "The earlier files of {release} cannot be reused, because their request was rejected or canceled",
+     *_OWN_BUILD),
     ("decision.repeated", "You have already approved {release}", *_SHOW),
     ("decision.final", "You have already rejected {release}, and a rejection cannot be changed", *_SHOW),
     ("statement.not_allowed", "You are not allowed to sign this kind of statement", *_POLICY),

@@ -8,16 +8,18 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.pages.release_list import badge_of, is_routine
 from quorumseal.record.finding_types import Finding, git_commits
-from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import WITNESSED, TimelineEvent
 from quorumseal.replay.stops import witness_owner
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
+from quorumseal.terminal.duty_text import find_command
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.record_screen import exceptions_of
-from quorumseal.terminal.summary_line import Viewer, find_command, request_line, verdict_line
+from quorumseal.terminal.summary_line import Viewer, request_line, verdict_line
 
 MAX_EVENTS: Final = 100
 """Limits the timeline, so that a signer cannot make the page too large to display by adding events."""

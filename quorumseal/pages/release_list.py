@@ -9,7 +9,8 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.record.finding_types import Finding
-from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState, RequestRecord
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.terminal.delivery_text import delivery_summary
@@ -40,7 +41,7 @@ _PENDING_ACTION_TEXTS: Final = {
     PendingAction.ESCALATE_AGAIN: "to request the emergency release again",
     PendingAction.PUBLISH: "to publish it",
     PendingAction.REQUEST_AGAIN: "to request approval again",
-    PendingAction.RESUME: "to resume the request",
+    PendingAction.REPEAT: "to resume the request",
     PendingAction.RERUN_JOB: "to rerun the CI job",
 }
 

@@ -25,11 +25,10 @@ from quorumseal.policy.satisfiability import indispensable_approvers, rules_for
 from quorumseal.policy.threshold_keys import find_holder_effects, find_release_key_warnings
 from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import ceremonies_of, load_ceremony
+from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import listings_of, load_policy
-from quorumseal.rules.approval_renewal import find_interrupted, survives
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import (
@@ -285,16 +284,7 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
 
 
 def _open_releases(proposal: Proposal, context: PolicyContext, *, can_resume: bool) -> list[str]:
-    """Return the versions with a pending request, other than an emergency, that can or cannot be resumed."""
-    state, found = context.state, set[str]()
-    earlier = () if can_resume else find_interrupted(state, context.history, at=state.witness_state.at)
-    for ceremony in *state.open_ceremonies.values(), *(own for own, is_resumable in earlier if is_resumable):
-        request = ceremony.request
-        ceremonies = ceremonies_of(context.history, request.product, request.version)
-        is_emergency = request.action is Action.BREAK_GLASS
-        if not is_emergency and survives(ceremony, ceremonies, proposal.policy) == can_resume:
-            found.add(ceremony.release)
-    return sorted(found)
+    return sorted({ceremony.release for ceremony in context.state.open_ceremonies.values() if can_resume})
 
 
 def _warn_of_absences(old: Policy, new: Policy) -> Iterator[PolicyNotice]:

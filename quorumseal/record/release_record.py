@@ -6,12 +6,13 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.frozen import Frozen, Hidden, replace
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
-from quorumseal.record.expired_request import ExpiredRequest, find_expired_request
+from quorumseal.record.duties import VersionProgress, find_duties
 from quorumseal.record.finding_types import DISCARDED
+from quorumseal.record.next_steps import NextStep, PendingAction, UnloggedFacts
 from quorumseal.record.request_summary import NamedDigest, SharedFinding, record_requests
 from quorumseal.record.request_summary import RequestRecord as RequestRecord
 from quorumseal.record.severity import Severity
@@ -20,15 +21,12 @@ from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.discards import is_discarded
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.receipts import people_who_may_publish
 from quorumseal.replay.vetoes import list_vetoes
-from quorumseal.rules.approval_renewal import is_from_job, is_resumable, who_can_renew
-from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
-from quorumseal.rules.pending_approvers import who_could_veto
+from quorumseal.rules.delivery import Delivery, DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.release_validity import Validity, ValidityResult, validity_of
 from quorumseal.rules.termination import checked_ending, with_signed_end
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import Report, Unreadable
+from quorumseal.statements.notes import Unreadable
 
 
 class ReleaseState(StrEnum):
@@ -69,30 +67,6 @@ class Verdict(Frozen):
         return self.until if self.break_glass and is_live else None
 
 
-class PendingAction(StrEnum):
-    """An action that someone may need to take on a release, listed from least to most urgent."""
-
-    REPORT = "report"
-    RATIFY = "ratify"
-    PUBLISH = "publish"
-    REQUEST_AGAIN = "request-again"
-    ESCALATE_AGAIN = "escalate-again"
-    RESUME = "resume"
-    RERUN_JOB = "rerun-job"
-    WITNESS = "witness"
-    VETO = "veto"
-    DECIDE = "decide"
-    RENEW = "renew"
-
-
-class NextStep(Frozen, kw_only=False):
-    """A pending action, the people who are able to take it, and the digest of the request it applies to."""
-
-    signers: tuple[str, ...]
-    action: PendingAction
-    request: str | None = None
-
-
 class DeliveryRecord(Frozen):
     """The state of a release at one target. It is based on receipts, which are the publisher's claims."""
 
@@ -127,7 +101,6 @@ class ReleaseRecord(Frozen):
     next_steps: tuple[NextStep, ...]
     deliveries: tuple[DeliveryRecord, ...]
     """The state of the main request's files at each target that has a publisher under the active policy."""
-    expired_request: Hidden[ExpiredRequest | None]
 
     @property
     def is_stopped(self) -> bool:
@@ -180,8 +153,6 @@ _STATES: Final = {
 }
 """Maps validity to a release state. If a version was approved several times, the first match is reported."""
 _ABORTED: Final = {EndReason.REJECTED: ReleaseState.REJECTED, EndReason.EXPIRED: ReleaseState.EXPIRED}
-_RATIFIABLE: Final = (ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED, ReleaseState.LAPSED)
-_FIXED_BY_NEW_REQUEST: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
 
 
 def digests_to_read(ceremonies: Sequence[CeremonyState], history: LogHistory) -> frozenset[str]:
@@ -199,6 +170,7 @@ def make_record(
     attachments: Mapping[str, Attachment],
     *,
     at: datetime,
+    facts: UnloggedFacts | None = None,
 ) -> ReleaseRecord:
     """Build the release record for one version of a product.
 
@@ -209,6 +181,7 @@ def make_record(
         attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record marks any
             attachment that is absent as missing.
         at: The time at which to evaluate deadlines and validity.
+        facts: What the reader knows apart from the log, which affects only the next steps.
     """
     attached = AttachmentSet(attachments)
     logged = ceremonies
@@ -230,7 +203,14 @@ def make_record(
         verdict = replace(verdict, critical_count=verdict.critical_count + 1)
     requests = tuple(_with_ratification_deadline(request, verdict) for request in requests)
     evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
-    deliveries = tuple(_record_deliveries(ceremony_state, state, history, at))
+    deliveries = deliveries_of(ceremony_state, state, history, at=at)
+    progress = VersionProgress(
+        ceremonies=ceremonies,
+        open_requests=_without_duplicates(requests),
+        main=ceremony_state,
+        validity=verdict.validity,
+        deliveries=deliveries,
+    )
     return ReleaseRecord(
         product=ceremony_state.request.product,
         version=ceremony_state.request.version,
@@ -243,14 +223,8 @@ def make_record(
         files=main.files,
         evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),
         witnesses=tuple(sorted(ceremony_state.witnessed)),
-        next_steps=(
-            *_follow_up_steps(ceremony_state, verdict, requests, ceremonies, state),
-            *_publish_steps(ceremony_state, deliveries, state),
-            *_open_request_steps(_without_duplicates(requests), by_digest, state),
-            *_steps_after_policy_change(requests, ceremonies, state, history, at),
-        ),
-        deliveries=deliveries,
-        expired_request=find_expired_request(main, ceremonies, state, at=at),
+        next_steps=find_duties(progress, facts or UnloggedFacts(), state, history, at=at),
+        deliveries=tuple(_record_deliveries(deliveries)),
     )
 
 
@@ -307,10 +281,8 @@ def _with_ratification_deadline(request: RequestRecord, verdict: Verdict) -> Req
     return request
 
 
-def _record_deliveries(
-    main: CeremonyState, state: LogState, history: LogHistory, at: datetime
-) -> Iterator[DeliveryRecord]:
-    for delivery in deliveries_of(main, state, history, at=at):
+def _record_deliveries(deliveries: Iterable[Delivery]) -> Iterator[DeliveryRecord]:
+    for delivery in deliveries:
         yield DeliveryRecord(
             target=delivery.target.name,
             location=delivery.target.location,
@@ -319,14 +291,6 @@ def _record_deliveries(
             reason=delivery.reason,
             at=delivery.at,
         )
-
-
-def _publish_steps(
-    main: CeremonyState, deliveries: Sequence[DeliveryRecord], state: LogState
-) -> Iterator[NextStep]:
-    if any(delivery.state is DeliveryState.NEEDS_PUBLISH for delivery in deliveries):
-        people = _people_with_usable_keys(people_who_may_publish(main.request, state.policy), state)
-        yield NextStep(people, PendingAction.PUBLISH)
 
 
 def _choose_main(
@@ -381,85 +345,3 @@ def find_ratification_veto(requests: Sequence[RequestRecord]) -> tuple[str, ...]
     """Return who rejected any request that would have ratified the version's emergency release."""
     rejected = (own for own in requests if own.ratifies and own.end_reason is EndReason.REJECTED)
     return tuple(sorted({name for request in rejected for name in request.ended_by}))
-
-
-def _follow_up_steps(
-    main: CeremonyState,
-    verdict: Verdict,
-    requests: Sequence[RequestRecord],
-    ceremonies: Sequence[CeremonyState],
-    state: LogState,
-) -> Iterator[NextStep]:
-    """Yield the steps that can remain after approval: reporting, ratifying, reapproving, and witnessing."""
-    for ceremony in ceremonies:
-        is_break_glass = ceremony.request.action is Action.BREAK_GLASS
-        if ceremony.is_committed and is_break_glass and not ceremony.declarations(Report):
-            deciders = (decision.decision.signer for decision in ceremony.decisions)
-            involved = {*ceremony.request.requesters, *deciders}
-            reporters = _people_with_usable_keys(involved, state)
-            yield NextStep(reporters, PendingAction.REPORT, ceremony.request.digest)
-    rule = state.policy.find_rule(Action.RELEASE, main.request.product)
-    is_vetoed = any(request.vetoed_by for request in requests if request.digest == main.request.digest)
-    is_requested = any(request.is_open and request.action is Action.RELEASE for request in requests)
-    if rule and not is_vetoed and not is_requested:
-        requesters = _people_with_usable_keys(
-            (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
-        )
-        if verdict.validity in _FIXED_BY_NEW_REQUEST:
-            yield NextStep(requesters, PendingAction.REQUEST_AGAIN)
-        elif verdict.break_glass and verdict.state in _RATIFIABLE and not find_ratification_veto(requests):
-            # Unless the rule counts requesters, only the author of the files can request them again.
-            first = next(
-                own.request for own in ceremonies if {*own.request.artifacts} == {*main.request.artifacts}
-            )
-            authors = tuple(
-                name for name in requesters if name in first.requesters and not rule.requester_counts
-            )
-            yield NextStep(authors or requesters, PendingAction.RATIFY)
-    for waiting in state.cosignatures.commits:
-        if waiting.request == main.request.digest and verdict.state is ReleaseState.NEEDS_WITNESS:
-            absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
-            names = sorted(witness.rpartition("/")[2] for witness in absent)
-            yield NextStep(tuple(names), PendingAction.WITNESS)
-
-
-def _open_request_steps(
-    requests: Iterable[RequestRecord], ceremonies: Mapping[str, CeremonyState], state: LogState
-) -> Iterator[NextStep]:
-    for request in requests:
-        if request.veto_deadline is not None or request.is_in_veto_window:
-            holders = who_could_veto(ceremonies[request.digest].ceremony, state.blocked)
-            yield NextStep(holders, PendingAction.VETO, request.digest)
-        elif request.pending_approvers:
-            yield NextStep(request.pending_approvers, PendingAction.DECIDE, request.digest)
-
-
-def _steps_after_policy_change(
-    requests: Sequence[RequestRecord],
-    ceremonies: Sequence[CeremonyState],
-    state: LogState,
-    history: LogHistory,
-    at: datetime,
-) -> Iterator[NextStep]:
-    for last in [request for request in requests if request.action is Action.BREAK_GLASS][-1:]:
-        is_released = any(own.action.releases and own.end_reason is EndReason.COMMITTED for own in requests)
-        if last.is_interrupted and at < last.deadline and not is_released:
-            yield NextStep(_people_with_usable_keys([last.requester], state), PendingAction.ESCALATE_AGAIN)
-    for request, ceremony in zip(requests, ceremonies, strict=True):
-        if is_resumable(ceremony, ceremonies, state, at=at):
-            if is_from_job(ceremony):
-                yield NextStep((request.requester,), PendingAction.RERUN_JOB, request.digest)
-            else:
-                yield NextStep((ceremony.request.signer,), PendingAction.RESUME, request.digest)
-        elif (pending := request.pending_approvers) and (
-            names := who_can_renew(ceremony, ceremonies, pending, state, history)
-        ):
-            yield NextStep(names, PendingAction.RENEW, request.digest)
-
-
-def _people_with_usable_keys(names: Iterable[str], state: LogState) -> tuple[str, ...]:
-    """Return the named signers who are people and have an unblocked key other than a passkey."""
-    wanted = set(names)
-    persons = (signer for signer in state.policy.signers if signer.name in wanted and not signer.machine)
-    keys = ((signer.name, key) for signer in persons for key in signer.keys)
-    return tuple(sorted({name for name, key in keys if not (key.is_passkey or key.id in state.blocked)}))

@@ -17,11 +17,11 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.ceremony import Ceremony, SignedDecision, add_decision, open_ceremony
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import Entry, EntryType, read_body
-from quorumseal.kernel.policy import Policy
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.policy import Action, Policy
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.objects import Digest, JsonObject
+from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.replay import index_keys
 from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.replay.log_store import LogHistory, StoredEntry
@@ -64,10 +64,11 @@ class LoggedDeclaration(Frozen):
 
 
 class Interruption(JsonObject):
-    """A request that was open when a new policy was adopted."""
+    """A request that a policy or abort entry ended before its deadline, and that may be unfinished work."""
 
-    request: Digest
-    release: str
+    action: Action
+    product: str
+    version: str
     deadline: datetime
 
 
@@ -159,6 +160,12 @@ class CeremonyState(Frozen, kw_only=True):
             return self.request.expires
         extended = (extension.deadline for extension in self.declarations(Extension))
         return min(max([self.notes.deadline, *extended]), self.request.expires)
+
+    def rejecters_after(self, position: int) -> set[str]:
+        """Return the signers whose rejection or cancellation was logged after a position."""
+        decisions = zip(self.chain[1:], self.decisions, strict=False)
+        later = (signed.decision for stored, signed in decisions if stored.position > position)
+        return {decision.signer for decision in later if isinstance(decision, Rejection)}
 
     def has_decision(self, digest: str) -> bool:
         """Return whether this ceremony already contains the decision with the given digest."""

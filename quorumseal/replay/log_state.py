@@ -11,7 +11,7 @@ years stays in the store, and is loaded and passed to the kernel only for the en
 witness rules therefore have a single implementation, in the kernel.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime
 
@@ -60,7 +60,7 @@ from quorumseal.replay.policy_lookup import (
 from quorumseal.replay.seals import has_seal, is_cosignature, is_effective, seal_at
 from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
 from quorumseal.replay.stops import LaggingAgent, Shortfall, StopTracker, cosigners_of
-from quorumseal.replay.vetoes import check_veto, check_vetoes, is_veto
+from quorumseal.replay.vetoes import check_veto, check_vetoes, is_veto, rejecters_of
 from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable, Veto
 from quorumseal.statements.policy_settings import (
     PolicySettings,
@@ -91,7 +91,7 @@ class LogState(Frozen):
     open_ceremonies: Mapping[str, CeremonyState]
     """The ceremonies that have not ended, keyed by request digest, oldest first."""
     interrupted: tuple[Interruption, ...]
-    """The requests that policy changes ended, if their deadlines had not passed at the last change."""
+    """Where ``quorumseal.rules.work`` looks for unfinished work. Some of these may be over by now."""
     blocked: frozenset[str]
     """The IDs of the blocked keys that the policy or its root still lists."""
     votes: tuple[BlockVote, ...]
@@ -314,7 +314,7 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
         settings=_read_settings(policy, logged.root),
         inherited=inherited,
         open_ceremonies={},
-        interrupted=_interrupted_at(old, entry.at) if old else (),
+        interrupted=_with_interruptions(old, old.open_ceremonies.values(), entry.at) if old else (),
         blocked=blocked,
         votes=(),
         cosignatures=old.cosignatures.with_log(old.policy.log, policy.log) if old else CosignatureTracker(),
@@ -325,12 +325,24 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
     return StagedEntry(state=state, entry=entry, labels=tuple(labels))
 
 
-def _interrupted_at(old: LogState, at: datetime) -> tuple[Interruption, ...]:
-    ended = (
-        Interruption(request=digest, release=ceremony.release, deadline=ceremony.deadline)
-        for digest, ceremony in old.open_ceremonies.items()
-    )
-    return tuple(interruption for interruption in (*old.interrupted, *ended) if at < interruption.deadline)
+def _with_interruptions(
+    state: LogState, ended: Iterable[CeremonyState], at: datetime
+) -> tuple[Interruption, ...]:
+    """Add requests that have just ended to the interruptions, and drop those whose deadline has passed."""
+    interruptions = list(state.interrupted)
+    for ceremony in ended:
+        request = ceremony.request
+        is_withdrawn = bool(rejecters_of(ceremony.ceremony) & request.requesters)
+        if not is_withdrawn:
+            interruptions.append(
+                Interruption(
+                    action=request.action,
+                    product=request.product,
+                    version=request.version,
+                    deadline=ceremony.deadline,
+                )
+            )
+    return tuple(interruption for interruption in interruptions if at < interruption.deadline)
 
 
 def _read_settings(policy: Policy, root: Root) -> PolicySettings | Unreadable:
@@ -379,7 +391,10 @@ def _veto_labels(vetoed: Request | Veto, history: LogHistory) -> list[str]:
         hashes.update(file.digest.sha256 for file in request_in(stored).artifacts)
 
     file_labels = [index_keys.vetoed_file(vetoed.product, sha256) for sha256 in sorted(hashes)]
-    return [version_label, *file_labels]
+    labels = [version_label, *file_labels]
+    if history.find(index_keys.released(vetoed.product, vetoed.version), newest=1):
+        labels.append(index_keys.LATE_VETOES)
+    return labels
 
 
 def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
@@ -389,10 +404,12 @@ def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
 def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
     """Compute the state after a commit or abort entry that the kernel has already verified."""
     entry, others, tracker = logged.entry, dict(state.open_ceremonies), state.cosignatures
-    ceremony = others.pop(entry.ceremony or "").ceremony
+    ended = others.pop(entry.ceremony or "")
+    ceremony = ended.ceremony
     request = ceremony.request
     product, labels = request.product, [index_keys.ceremony(request.digest)]
     if entry.type is EntryType.ABORT:
+        state = replace(state, interrupted=_with_interruptions(state, [ended], entry.at))
         labels.append(index_keys.failures(ceremony.request_key.id, request.action))
         if end_reason_of(entry) is EndReason.EXPIRED:
             labels.append(index_keys.EXPIRIES)

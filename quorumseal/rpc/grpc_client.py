@@ -22,6 +22,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.rpc.artifact_transfer import upload_release
 from quorumseal.rpc.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
 from quorumseal.rpc.json_messages import read_object
@@ -49,7 +50,6 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposal_document import Proposal
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.policy_settings import MAX_HOLDERS, check_release_name
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
 
 CALL_SECONDS: Final = 10.0
 TRANSFER_SECONDS: Final = 45.0

@@ -18,9 +18,9 @@ from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
+from quorumseal.record.awaited_holders import AwaitedHolder
 from quorumseal.rules.proposal_document import Proposal
 from quorumseal.statements.attachments import Attachment
-from quorumseal.threshold.waiting import AwaitedHolder
 
 if TYPE_CHECKING:
     from quorumseal.rpc.v1 import coordinator_pb2 as wire

@@ -30,7 +30,7 @@ If the product has targets, a publisher then delivers the release. ``delivery`` 
 receipts what has been delivered and what is due.
 
 A policy change takes a different path. ``proposals`` collects the signatures of the policy administrators
-outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, and
-``approval_renewal`` defines how the interrupted requests and their approvals can be carried over to the new
-policy.
+outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, but
+not the ``work`` that it stood for. ``repetition`` says who may request the same files again, and
+``job_resumption`` lets the coordinator do that for a CI job.
 """

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Final, Protocol, TypeVar
 
 from quorumseal.errors import UserFacingError
-from quorumseal.threshold.waiting import WAITING
+from quorumseal.record.awaited_holders import WAITING
 
 SERVICE_FAILED: Final = "service.failed"
 

@@ -29,19 +29,20 @@ from quorumseal.record.finding_types import (
     as_unverified_claim,
 )
 from quorumseal.record.key_kinds import KEY_KIND_LIMITS, group_by_key_kind
-from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import REPORTED, TimelineEvent
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.terminal.delivery_text import delivery_summary, describe_delivery
+from quorumseal.terminal.duty_text import next_commands
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import MAX_QUOTED_LINES, Screen
 from quorumseal.terminal.summary_line import (
     Viewer,
     awaited_text,
-    next_commands,
     ratification_text,
     request_line,
     verdict_line,
@@ -182,7 +183,7 @@ def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, 
         is_described = is_main and record.verdict.state is ReleaseState.WAITING
         if not is_described and not (indent and request.ratifies and record.verdict.ratify_by):
             screen.say(*request_line(record, request, viewer), indent=indent)
-    resuming = (PendingAction.RESUME, PendingAction.RERUN_JOB)
+    resuming = (PendingAction.REPEAT, PendingAction.HOLD, PendingAction.REVOKE, PendingAction.RERUN_JOB)
     interrupted = (
         record.request(step.request or "") for step in record.next_steps if step.action in resuming
     )

@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds the first and last lines of a release's screen: its status, and the commands to run next.
+"""Builds the first line of a release's screen, which is its status. ``duty_text`` builds the last lines.
 
 The dashboard, notifications, and the audit also use this module, so that all of them describe a release in
 the same words.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.record.attachment_reader import MISSING_FINDINGS
+from quorumseal.record.next_steps import PendingAction
 from quorumseal.record.release_record import (
-    NextStep,
-    PendingAction,
     ReleaseRecord,
     ReleaseState,
     RequestRecord,
@@ -22,7 +21,6 @@ from quorumseal.record.release_record import (
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import ending_text
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.rules.delivery import DeliveryState
 from quorumseal.rules.release_validity import Validity
 from quorumseal.terminal.formatting import MAX_LISTED_NAMES, count_text, names_text
 from quorumseal.terminal.times import distance_text, time_text
@@ -134,7 +132,7 @@ def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) 
     name = f"{record.product} {record.version}"
     if request.is_open and request.action is Action.BREAK_GLASS:
         return Severity.WARNING, f"Emergency: {name} {_waiting_text(record, request, viewer, brief=False)}."
-    name = _request_name(record, request)
+    name = request_name(record, request)
     if request.is_open:
         return Severity.WAITING, f"{name} {_waiting_text(record, request, viewer, brief=False)}."
     return Severity.FACT, f"{name} {_ended_text(request)}."
@@ -142,10 +140,11 @@ def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) 
 
 def ended_headline(record: ReleaseRecord, request: RequestRecord) -> str:
     """Say how a request ended, briefly enough for a subject line."""
-    return f"{_request_name(record, request)} {_ended_text(request, with_cause=False)}"
+    return f"{request_name(record, request)} {_ended_text(request, with_cause=False)}"
 
 
-def _request_name(record: ReleaseRecord, request: RequestRecord) -> str:
+def request_name(record: ReleaseRecord, request: RequestRecord) -> str:
+    """Return the subject of a sentence, such as ``widget 1.0`` or ``The hold on widget 1.0``."""
     release = f"{record.product} {record.version}"
     if request.action is Action.RELEASE and not request.ratifies:
         return release
@@ -221,63 +220,6 @@ def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: i
     return f"for {count}{names_text(names, 'or' if has_choice else 'and', you=viewer.name, limit=limit)}"
 
 
-def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
-    """Return the suggested next steps as pairs of a label and a command, with the most urgent step last.
-
-    The viewer is allowed to run each command, unless its label says that someone else must run it.
-    """
-    release = f"{record.product}@{record.version}"
-    steps = sorted(record.next_steps, key=lambda step: viewer.name in step.signers)
-    suggestions = filter(None, (find_command(step, record, viewer) for step in steps))
-    commands = [*{command: (label, command) for label, command in suggestions}.values()]
-    if record.late_vetoers:
-        if not record.open_requests:
-            commands.append(("To suspend it:", f"quorumseal hold {release} --reason TEXT{viewer.options}"))
-    elif record.verdict.state is ReleaseState.REJECTED:
-        commands.append(_command_after_rejection(record, viewer))
-    elif record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
-        commands.insert(0, ("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
-        if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
-            commands.append(("To check on the delivery:", f"quorumseal show {release}{viewer.options}"))
-        if record.deliveries_in(DeliveryState.REFUSED):
-            label = "The publisher's output gives the cause. To try again, an approver can run:"
-            commands.append((label, f"quorumseal publish {release}{viewer.options}"))
-    if record.is_stopped:
-        commands.insert(0, status_command(viewer))
-    return [*commands, *commands_after_expiry(record, viewer)]
-
-
-def _command_after_rejection(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:
-    release = f"{record.product}@{record.version}"
-    if record.request(record.main_request).machine_signer:
-        label = "Once the problem is fixed, have the CI job request it again. To see the new request:"
-        return label, f"quorumseal show {release}{viewer.options}"
-    return (
-        "Once the problem is fixed, a requester can run:",
-        f"quorumseal request {release} FILE{viewer.options}",
-    )
-
-
-def commands_after_expiry(record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str]]:
-    """Yield the label and the command that lead to a new request, if the release's request has expired."""
-    if (expired := record.expired_request) is None:
-        return
-    release = f"{record.product}@{record.version}"
-    if expired.by_machine:
-        how = "push its tag again" if expired.has_left else "rerun the CI job"
-        label = f"To request it again, {how}. Then, to see the new request:"
-        yield label, f"quorumseal show {release}{viewer.options}"
-    elif expired.files_kept_until is None:
-        yield "To request it again with your own files:", f"quorumseal request {release} FILE{viewer.options}"
-    else:
-        kept = f"The coordinator keeps any uploaded files until {time_text(expired.files_kept_until)}."
-        command = f"quorumseal request {release}"
-        if viewer.name == expired.requester:
-            yield f"{kept} To request them again:", command + viewer.options
-        else:
-            yield f"{kept} To request them again, ask {expired.requester} to run:", command
-
-
 def selector_text(record: ReleaseRecord, request: RequestRecord) -> str:
     """Return `` --request ID`` if a command cannot tell from the release alone that it means this request."""
     releases = sum(other.action.releases for other in record.open_requests)
@@ -305,68 +247,3 @@ def status_command(viewer: Viewer) -> tuple[str, str]:
     if viewer.status_file is not None:
         return f"{label}:", shell_quote(viewer.status_file)
     return f"{label}. To download it:", f"quorumseal fetch --status{viewer.options}"
-
-
-def find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
-    """Return the label and the command for a step, or None if the viewer has nothing to do about it.
-
-    A command for someone else omits the viewer's options. The ``--reapprove`` commands take no release,
-    because they cover all affected requests.
-    """
-    release, options = f"{record.product}@{record.version}", viewer.options
-    is_mine, names = viewer.name in step.signers, names_text(step.signers, "or", limit=4)
-    match step.action:
-        case PendingAction.DECIDE:
-            return _find_decision_command(record.request(step.request or ""), record, viewer)
-        case PendingAction.VETO if is_mine:
-            which = selector_text(record, record.request(step.request or ""))
-            return "To veto it:", f"quorumseal reject {release}{which} --reason TEXT{options}"
-        case PendingAction.VETO | PendingAction.WITNESS:
-            return _wait_command(record, viewer)
-        case PendingAction.RENEW if is_mine:
-            return "To renew your earlier approvals:", f"quorumseal approve --reapprove{options}"
-        case PendingAction.RESUME if is_mine:
-            return "To resume your requests under the new policy:", f"quorumseal request --reapprove{options}"
-        case PendingAction.RESUME:
-            label = f"To resume the request under the new policy, ask {names} to run:"
-            return label, "quorumseal request --reapprove"
-        case PendingAction.RERUN_JOB:
-            advice = "If the coordinator does not resume the request within a minute, rerun the CI job."
-            return f"{advice} To check:", f"quorumseal wait {release}{options}"
-        case PendingAction.ESCALATE_AGAIN:
-            return "If it is still an emergency:", f"quorumseal break-glass {release} --reason TEXT{options}"
-        case PendingAction.RATIFY if is_mine:
-            return "To request the ratification:", f"quorumseal request {release}{options}"
-        case PendingAction.RATIFY if step.signers:
-            return f"To get it ratified, ask {names} to run:", f"quorumseal request {release}"
-        case PendingAction.PUBLISH if is_mine:
-            return "To deliver it now:", f"quorumseal publish {release}{options}"
-        case PendingAction.PUBLISH:
-            return f"To deliver it, ask {names} to run:", f"quorumseal publish {release}"
-        case PendingAction.REPORT if is_mine:
-            return "To submit the incident report:", f"quorumseal report {release} --reason TEXT{options}"
-        case PendingAction.REQUEST_AGAIN if is_mine:
-            return "To request approval of the same files again:", f"quorumseal request {release}{options}"
-    return None
-
-
-def _find_decision_command(
-    request: RequestRecord, record: ReleaseRecord, viewer: Viewer
-) -> tuple[str, str] | None:
-    """Suggest that the viewer approves a request, asks others to if it is urgent, or otherwise waits."""
-    release, pending = f"{record.product}@{record.version}", request.pending_approvers
-    command = f"quorumseal approve {release}{selector_text(record, request)}"
-    if not request.action.releases:
-        command = f"quorumseal {request.action} {release} --reason TEXT"
-    if viewer.name in pending:
-        return f"To review and {'ratify' if request.ratifies else 'approve'} it:", command + viewer.options
-    names = names_text(pending, "or" if request.missing < len(pending) else "and", limit=4)
-    if request.action is not Action.RELEASE:
-        return f"Call {names} and ask them to run:", command
-    if request.ratifies:
-        return f"To get it ratified, ask {names} to run:", command
-    return _wait_command(record, viewer) if request in record.open_requests else None
-
-
-def _wait_command(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:
-    return "To wait for the result:", f"quorumseal wait {record.product}@{record.version}{viewer.options}"

@@ -15,9 +15,10 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.ceremony import Ceremony, SignedDecision
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.tally import count
-from quorumseal.statements.policy_settings import published_images, require_settings, unblocks_of
+from quorumseal.rules.version_conflicts import has_same_terms
+from quorumseal.statements.policy_settings import unblocks_of
 
 
 class Approver(Frozen):
@@ -49,12 +50,6 @@ def accepted_approvers(policies: Sequence[Policy], product: str) -> frozenset[Ap
         if not key.is_passkey and key.id not in unblocked
         if all(role in policy.roles_held(signer.name, key) for policy in later)
     )
-
-
-def has_same_terms(request: Request, own: Policy, other: Policy) -> bool:
-    """Return whether two policies agree on what a request's checks meant, and on its images' names."""
-    sources = {require_settings(policy).source_of(request.product) for policy in (own, other)}
-    return len(sources) == 1 and published_images(request, own) == published_images(request, other)
 
 
 def check_accepted(ceremony: Ceremony, policies: Sequence[Policy], blocked: frozenset[str]) -> None:

@@ -43,7 +43,6 @@ from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.transport import PendingPolicyChanges
-from quorumseal.rules.approval_renewal import find_backlog, find_interrupted, is_from_job
 from quorumseal.rules.proposals import (
     Enrollment,
     Proposal,
@@ -53,7 +52,7 @@ from quorumseal.rules.proposals import (
     sign_proposal,
 )
 from quorumseal.statements.policy_settings import discarded_of, status_url_of
-from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, status_command
@@ -388,36 +387,6 @@ def _draw_adopted(
     if proposal.root is not None:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", trust_update_command("trust.json", status_url))
-    _draw_interrupted(agent, screen, before)
-    if review.invalidated:
-        screen.command("To reapprove the invalid releases:", agent.home.command("request --reapprove"))
-
-
-def _draw_interrupted(agent: Agent, screen: Screen, before: LogState) -> None:
-    """Tell the user how to resume the open requests that the new policy interrupted."""
-    interrupted = find_interrupted(agent.state, agent.history, at=now())
-    just_ended = (
-        own for own, resumes in interrupted if not resumes and own.request.digest in before.open_ceremonies
-    )
-    if lost := sorted({own.release for own in just_ended if own.request.action is not Action.BREAK_GLASS}):
-        screen.say(
-            Severity.WARNING,
-            f"These interrupted requests cannot be resumed, so they must be made again: {names_text(lost)}.",
-        )
-    if resumable := [ceremony_state for ceremony_state, is_resumable in interrupted if is_resumable]:
-        count = count_text(len(resumable), "interrupted request")
-        screen.say(Severity.WAITING, f"{count} can be resumed without a second review.")
-        if any(map(is_from_job, resumable)):
-            screen.add("The coordinator automatically resumes the requests that CI jobs made.")
-        requesters = sorted({ceremony.request.signer for ceremony in resumable if not is_from_job(ceremony)})
-        if requesters:
-            screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
-    if any(own.decisions for own in resumable):
-        screen.command("Then ask everyone who had approved to run:", "quorumseal approve --reapprove")
-    elif names := sorted(find_backlog(agent.state, agent.history, at=now()).to_renew):
-        screen.command(
-            f"To renew their approvals, ask {names_text(names)} to run:", "quorumseal approve --reapprove"
-        )
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:

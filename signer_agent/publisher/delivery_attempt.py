@@ -12,6 +12,7 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import Subject
+from quorumseal.record.awaited_holders import WAITING
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.replay.ceremony_state import load_ceremony
@@ -31,7 +32,6 @@ from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.threshold.waiting import WAITING
 from signer_agent.agent import Agent
 from signer_agent.publisher.target_command import append_output, run_command
 from signer_agent.releases.awaited_holders import fetch_waits

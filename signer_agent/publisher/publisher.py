@@ -13,6 +13,7 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.platforms.support import check_unix
+from quorumseal.record.awaited_holders import WAITING
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import approved_request, load_ceremony
 from quorumseal.replay.log_state import revocations_of
@@ -24,7 +25,6 @@ from quorumseal.statements.notes import DeliveryOutcome, Receipt, Unreadable
 from quorumseal.statements.policy_settings import Target
 from quorumseal.terminal.error_screen import draw_error
 from quorumseal.terminal.screen import Screen
-from quorumseal.threshold.waiting import WAITING
 from signer_agent.agent import Agent
 from signer_agent.publisher.delivery_attempt import DeliveryAttempt
 from signer_agent.replica.errors import explain

@@ -23,7 +23,7 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import can_escalate, escalates
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
-from quorumseal.statements.notes import find_ticket, require_readable
+from quorumseal.statements.notes import find_ticket
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext
@@ -35,8 +35,7 @@ from signer_agent.releases.release_argument import (
 )
 from signer_agent.releases.release_history import approved_releases
 from signer_agent.requests.drafts import RequestParams, draft_request, find_same_request, has_same_content
-from signer_agent.requests.resumption import find_resumable, resume
-from signer_agent.requests.reuse import choose_reused_request, describe_origin
+from signer_agent.requests.reuse import choose_reused_request, with_details_of
 from signer_agent.requests.submission import (
     NewRequestOptions,
     can_approve_as_requester,
@@ -84,18 +83,14 @@ def request_release(
 ) -> int:
     """Request a regular release, and return the command's exit code.
 
-    If the user gives only the version, this joins its open request, resumes the signer's interrupted request,
-    or takes the files of an earlier request.
+    If the user gives only the version, this joins its open request, or repeats the signer's earlier one.
     """
     release = options.release or parse_release("")
     agent, groups = context.agent, visible_groups(context, release, options)
     regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
     has_details = options.evidence or options.ticket or options.deadline
-    if not (options.has_files or has_details or options.waive or lift or person):
-        if regular:
-            return _join(context, regular[0], options)
-        if options.reason is None and (interrupted := find_resumable(agent, release)):
-            return resume(context, interrupted, options)
+    if regular and not (options.has_files or has_details or options.waive or lift or person):
+        return _join(context, regular[0], options)
     params, files = gather_release(context, options, Action.RELEASE)
     params = replace(params, lift=lift, on_behalf_of=person)
     draft = draft_request(agent, params, at=now()).request
@@ -176,11 +171,10 @@ def gather_release(
         files, artifacts = collect_artifacts(options)
         uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
         return replace(build_params(context, options, action, artifacts), uploads=uploads), files
-    reused = choose_reused_request(context.agent, release, yes=options.yes)
-    require_readable(reused.notes)  # A newer version may have added terms that a repetition must not drop.
+    reused = choose_reused_request(context.agent, release)
     params = build_params(context, options, action, reused.request.artifacts)
     files = gather_files(reused.request, ArtifactSources(), context.agent)
-    return replace(params, origin=describe_origin(reused)), files
+    return with_details_of(reused, params, context.agent), files
 
 
 def build_params(

@@ -25,7 +25,7 @@ from quorumseal.rpc.grpc_client import start_for_job
 from quorumseal.rpc.invitations import certificate_fingerprint
 from quorumseal.rpc.protobuf_conversion import SERVICE
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
-from quorumseal.rules.approval_renewal import find_predecessors
+from quorumseal.rules.job_resumption import find_predecessors
 from quorumseal.statements.notes import require_readable
 from quorumseal.statements.policy_settings import Target
 from tests.harness.documents import GOOD, HOUR, rejection, subject

@@ -36,8 +36,8 @@ from quorumseal.replay.stops import cosigners_of
 from quorumseal.replay.vetoes import vetoes_of
 from quorumseal.rpc.transfer_files import Item
 from quorumseal.rpc.transport import LogPage
-from quorumseal.rules.approval_renewal import draft_resumed_request
 from quorumseal.rules.bundle_builder import make_bundle, make_status
+from quorumseal.rules.job_resumption import draft_resumed_request
 from quorumseal.rules.proposals import Proposal, build_signed_policy, sign_proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from quorumseal.statements.attachments import SALT_BYTES, Attachment

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the deliveries, timeline events, and next steps in a release record."""
 
-from quorumseal.record.release_record import NextStep, PendingAction
+from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.rules.delivery import DeliveryState
 from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import publish, report, with_targets

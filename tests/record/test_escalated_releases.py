@@ -2,7 +2,7 @@
 """A release record shows a regular request and its emergency as one release."""
 
 from quorumseal.kernel.statements import Request
-from quorumseal.record.release_record import PendingAction
+from quorumseal.record.next_steps import PendingAction
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import InMemoryOrg

@@ -2,8 +2,8 @@
 """A record offers the files of an expired request only if a new request could reuse them."""
 
 import pytest
-
 from quorumseal.record.expired_request import ExpiredRequest
+
 from tests.harness.documents import DAY, need, rule, subject
 from tests.harness.in_memory_org import InMemoryOrg
 

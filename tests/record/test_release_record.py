@@ -10,7 +10,8 @@ from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
-from quorumseal.record.release_record import PendingAction, ReleaseRecord, digests_to_read
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read
 from quorumseal.record.request_summary import RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.attachments import Attachment

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A release record names the people who vetoed its version."""
 
-from quorumseal.record.release_record import PendingAction, ReleaseState
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseState
 from tests.harness.in_memory_org import InMemoryOrg
 
 

@@ -11,9 +11,9 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason, ceremonies_of
 from quorumseal.replay.escalation import find_partner, find_regular, stops_emergency
-from quorumseal.rules.approval_renewal import find_interrupted, find_predecessors, is_resumable, who_can_renew
 from quorumseal.rules.break_glass import reports_due
 from quorumseal.rules.delivery import DeliveryReason, predict_emergency
+from quorumseal.rules.job_resumption import find_interrupted, find_predecessors, is_resumable, who_can_renew
 from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.statements.notes import DecisionNotes, RequestNotes
 from quorumseal.statements.policy_settings import Target

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.approval_renewal import find_backlog
+from quorumseal.rules.job_resumption import find_backlog
 from quorumseal.rules.target_checks import check_target_files
 from quorumseal.statements.notes import DecisionNotes, Extension, RequestNotes, Unreadable
 from quorumseal.statements.policy_settings import Target, has_readable_settings, published_images

@@ -11,7 +11,7 @@ from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.discards import History, find_losses
 from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.rules.admission import MAX_VETOES_PER_DAY
-from quorumseal.rules.approval_renewal import find_interrupted
+from quorumseal.rules.job_resumption import find_interrupted
 from quorumseal.rules.termination import with_signed_end
 from tests.harness.agents import branch_of, code_of
 from tests.harness.documents import DAY, signer

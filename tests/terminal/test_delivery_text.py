@@ -9,8 +9,9 @@ from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
+from quorumseal.terminal.duty_text import next_commands
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps
-from quorumseal.terminal.summary_line import Viewer, next_commands
+from quorumseal.terminal.summary_line import Viewer
 from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import report, with_targets
 from tests.terminal.harness import CAROL, render

@@ -8,9 +8,10 @@ import pytest
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, claim, fact, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
+from quorumseal.terminal.duty_text import next_commands
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record, draw_review
-from quorumseal.terminal.summary_line import Viewer, next_commands, verdict_line
+from quorumseal.terminal.summary_line import Viewer, verdict_line
 from quorumseal.terminal.times import duration_text
 from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
 from tests.harness.findings import BUILT, SCRIPT, org_with_findings

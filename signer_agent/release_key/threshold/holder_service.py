@@ -9,12 +9,12 @@ from contextlib import suppress
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
+from quorumseal.record.awaited_holders import HolderReason
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.system.services import reporting
 from quorumseal.terminal.screen import Screen
-from quorumseal.threshold.waiting import HolderReason
 from signer_agent.agent import Agent
 from signer_agent.context import AgentContext
 from signer_agent.release_key.threshold.holder import KeyShareHolder

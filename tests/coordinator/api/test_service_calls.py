@@ -19,6 +19,7 @@ from coordinator.release_key.threshold_signer import CERTIFICATES
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.messages.holders import HoldersAwaitedError
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.release_key import DIRECTORY
 from quorumseal.release_key.policy_receipts import sign_receipt
 from quorumseal.rpc.grpc_client import MAX_RECEIPTS
@@ -27,7 +28,6 @@ from quorumseal.rpc.transport import MAX_WAITING_SIGNATURES, ReleaseKeyStatus
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.policy_settings import MAX_HOLDERS
 from quorumseal.system.services import reporting
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, token_of
 from tests.harness.key_shares import threshold_key, with_threshold_keys
 from tests.harness.keys import key, secret

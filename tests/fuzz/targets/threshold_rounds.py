@@ -22,10 +22,10 @@ from google.protobuf.message import DecodeError, Message
 from coordinator.release_key.threshold_signer import ThresholdSigner
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.holders import HoldersAwaitedError
+from quorumseal.record.awaited_holders import HolderReason
 from quorumseal.release_key.signatures import certificate_message, messages_of
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.threshold.frost import Nonces, SigningRound
-from quorumseal.threshold.waiting import HolderReason
 from signer_agent.home.home import AgentHome
 from signer_agent.release_key.threshold import holder, holder_service
 from signer_agent.release_key.threshold.share_files import Acceptance, ShareFiles

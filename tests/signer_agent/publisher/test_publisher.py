@@ -17,11 +17,11 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.transport import ArtifactChunk, PublishedRelease
 from quorumseal.statements.notes import Receipt
 from quorumseal.terminal.screen import Screen
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
 from signer_agent.agent import Agent
 from signer_agent.home.home import TargetCommands
 from signer_agent.publisher import delivery_attempt, publisher, write_access

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from quorumseal.messages.holders import HoldersAwaitedError
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.rules.delivery import DeliveryState
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
 from signer_agent.publisher import publisher
 
 

@@ -7,8 +7,8 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.rpc.transport import ReleaseKeyStatus
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
 from signer_agent.releases.awaited_holders import fetch_waits
 from tests.harness.cli_org import CliOrg
 from tests.harness.key_shares import with_threshold_keys

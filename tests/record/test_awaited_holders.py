@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.threshold.waiting import AwaitedHolder, HolderReason
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 
 IS_REFUSAL = {
     "unlisted": False,

@@ -14,7 +14,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.log_state import read_snapshot, write_snapshot
-from quorumseal.rules.approval_renewal import find_backlog, find_interrupted, first_requested_at
+from quorumseal.rules.job_resumption import find_backlog, find_interrupted, first_requested_at
 from quorumseal.statements.notes import Extension, RequestNotes
 from quorumseal.statements.policy_settings import SourceRepository
 from tests.harness.agents import code_of

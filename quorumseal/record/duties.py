@@ -1,0 +1,429 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Works out who owes what for one version. Every screen and message repeats this answer (ADR 65).
+
+All unfinished work (see ``quorumseal.rules.work``) leads to one of three results:
+
+* a duty, for the people whose draft passes the real admission rules;
+* a wait, which the release's status and deliveries describe, unless it is for the end of a hold; or
+* ``CANNOT_FINISH``, for the policy administrators, with the rule that refuses.
+
+An approved release can leave work too: a witness, a ratification, an incident report, a delivery, or a
+signature. Duties are only advice. Each command makes its own checks, and shows its own review.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Rejection, Request
+from quorumseal.record.next_steps import NextStep, PendingAction, UnloggedFacts
+from quorumseal.record.request_summary import RequestRecord
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, approved_request
+from quorumseal.replay.escalation import is_delivery_called_off
+from quorumseal.replay.log_state import LogState, revocations_of
+from quorumseal.replay.log_store import LogHistory, find_backward
+from quorumseal.replay.stops import witness_owner
+from quorumseal.replay.vetoes import late_vetoes
+from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
+from quorumseal.rules.delivery import Delivery, DeliveryState
+from quorumseal.rules.pending_approvers import who_could_veto
+from quorumseal.rules.release_validity import Validity, applicable_revocations
+from quorumseal.rules.repetition import choose_repeated, has_same_files
+from quorumseal.rules.trial_run import TrialRun
+from quorumseal.rules.version_conflicts import is_outdated_for_release_key
+from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
+from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt, Report
+
+FOLLOW_UP_TIME: Final = timedelta(days=7)
+"""How long after an emergency has expired people are still asked to ratify it, or to replace its bundle."""
+_VERIFIES: Final = (Validity.GOOD, Validity.PROVISIONAL, Validity.AWAITS_WITNESS)
+_FIXED_BY_NEW_APPROVAL: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
+_SETTLED_BY_QUORUM: Final = (
+    "release.revoked",
+    "request.already_approved",
+    "request.repeated revocation",
+    "request.version_used letter_case",
+    "request.version_used other_files",
+)
+"""The refusals which mean that a quorum has decided the matter, so that nothing is left to do."""
+_STOP_ACTIONS: Final = {Action.HOLD: PendingAction.HOLD, Action.REVOKE: PendingAction.REVOKE}
+
+
+class VersionProgress(Frozen):
+    """What the release record has found out about one version."""
+
+    ceremonies: Sequence[CeremonyState]
+    """All requests, oldest first, with the endings that signed statements give them."""
+    open_requests: Sequence[RequestRecord]
+    """The open requests, but only the most advanced of several that ask for the same thing."""
+    main: CeremonyState
+    validity: Validity | None
+    """The validity of the main request, if it is an approved release."""
+    deliveries: Sequence[Delivery]
+
+
+def find_duties(
+    progress: VersionProgress, facts: UnloggedFacts, state: LogState, history: LogHistory, *, at: datetime
+) -> tuple[NextStep, ...]:
+    """Return the next steps for a version, with the most urgent one last."""
+    finder = _DutyFinder(progress, facts, state, history, at)
+    steps = [*finder.for_open_requests(), *finder.for_abandoned_work(), *finder.for_missing_reports()]
+    if progress.validity is not None:
+        steps += finder.for_approved_release()
+    return tuple(sorted(steps, key=lambda step: list(PendingAction).index(step.action)))
+
+
+class _DutyFinder:
+    def __init__(
+        self,
+        progress: VersionProgress,
+        facts: UnloggedFacts,
+        state: LogState,
+        history: LogHistory,
+        at: datetime,
+    ) -> None:
+        self._progress = progress
+        self._facts = facts
+        self._state = state
+        self._history = history
+        self._trial = TrialRun(state, history, at=at)
+        self._at = self._trial.at
+
+        by_digest = {ceremony.request.digest: ceremony for ceremony in progress.ceremonies}
+        self._open = [by_digest[request.digest] for request in progress.open_requests]
+        self._abandoned = find_abandoned_work(progress.ceremonies, state, history)
+
+    # Open requests
+
+    def for_open_requests(self) -> Iterator[NextStep]:
+        for request, ceremony in zip(self._progress.open_requests, self._open, strict=True):
+            if request.veto_deadline is not None or request.is_in_veto_window:
+                vetoers = who_could_veto(ceremony.ceremony, self._state.blocked)
+                yield NextStep(vetoers, PendingAction.VETO, request.digest)
+            elif request.missing:
+                yield from self._decide(request, ceremony)
+
+            if request.digest in self._facts.opposed:
+                rejection = Rejection(
+                    signer="", signed_at=self._at, request=request.digest, roles=frozenset()
+                )
+                if objectors := self._trial.try_each([self._facts.reader], rejection).admitted:
+                    yield NextStep(objectors, PendingAction.OBJECT_AGAIN, request.digest)
+
+    def _decide(self, request: RequestRecord, ceremony: CeremonyState) -> Iterator[NextStep]:
+        rule = ceremony.ceremony.rule
+        quorum = rule.quorum if rule else ()
+        checks = frozenset(check for requirement in quorum for check in requirement.checks)
+        approval = Approval(
+            signer="", signed_at=self._at, request=request.digest, roles=frozenset(), checks=checks
+        )
+
+        result = self._trial.try_each(request.pending_approvers, approval)
+        if result.admitted:
+            yield from self._ask(NextStep(result.admitted, PendingAction.DECIDE, request.digest))
+        else:
+            short_roles = tuple(role.role for role in request.roles if role.missing)
+            unreachable = QuorumsealError("request.unreachable", roles=short_roles)
+            yield from self._cannot_finish(ceremony, result.refusal or unreachable)
+
+    # Requests that ended without a decision
+
+    def for_abandoned_work(self) -> Iterator[NextStep]:
+        for work in self._abandoned:
+            if self._is_continued(work):
+                continue
+
+            if self._at < work.deadline:
+                yield from self._continue(work)
+            elif work.request.action is Action.RELEASE and self._progress.validity is None:
+                yield from _as_optional(self._continue(work))
+
+    def _is_continued(self, work: CeremonyState) -> bool:
+        """Return whether an open request asks for the same. A decoy with other files hides no duty."""
+        request = work.request
+        for other in self._open_for(request.action):
+            covers_files = set(other.request.artifacts) >= set(request.artifacts)
+            if has_same_files(other, work) or (covers_files and not request.action.releases):
+                return True
+        return False
+
+    def _continue(self, work: CeremonyState) -> Iterator[NextStep]:
+        action = work.request.action
+        if not action.releases:
+            return self._repeat_stop(work)
+        if action is Action.BREAK_GLASS:
+            return self._escalate_again(work)
+        return self._request(work, self._find_reason_to_request(work))
+
+    def _find_reason_to_request(self, work: CeremonyState) -> PendingAction:
+        main = self._progress.main
+        if self._progress.validity is None or not has_same_files(work, main):
+            return PendingAction.REPEAT
+        if main.request.action is Action.BREAK_GLASS:
+            return PendingAction.RATIFY
+        return PendingAction.REQUEST_AGAIN
+
+    def _repeat_stop(self, work: CeremonyState) -> Iterator[NextStep]:
+        request = work.request
+        result = self._trial.try_each(
+            self._state.policy.persons, self._trial.draft_like(request, request.action)
+        )
+        if not result.admitted:
+            return self._cannot_finish(work, result.refusal)
+
+        options = ("--all-files",) if self._shares_files_with_other_version(request) else ()
+        return self._ask(
+            NextStep(result.admitted, _STOP_ACTIONS[request.action], request.digest, options=options)
+        )
+
+    def _shares_files_with_other_version(self, stop: Request) -> bool:
+        labels = (index_keys.released_file(stop.product, file.digest.sha256) for file in stop.artifacts)
+        commits = (commit for label in labels for commit in find_backward(self._history, label))
+        return any(approved_request(self._history, commit).version != stop.version for commit in commits)
+
+    def _escalate_again(self, work: CeremonyState) -> Iterator[NextStep]:
+        """Ask for a new declaration, which takes its files from the regular request if that is open."""
+        if not any(has_same_files(regular, work) for regular in self._open_for(Action.RELEASE)):
+            return self._request(work, PendingAction.ESCALATE_AGAIN, Action.BREAK_GLASS)
+
+        draft = replace(self._trial.draft_like(work.request, Action.BREAK_GLASS), waivers=frozenset())
+        result = self._trial.try_each(self._state.policy.persons, draft)
+        if not result.admitted:
+            return self._cannot_finish(work, result.refusal)
+
+        declarers = _prefer(result.admitted, work.request.requesters)
+        return self._ask(NextStep(declarers, PendingAction.ESCALATE_AGAIN, work.request.digest))
+
+    def _request(
+        self, work: CeremonyState, reason: PendingAction, action: Action = Action.RELEASE
+    ) -> Iterator[NextStep]:
+        """Ask for a new request: from the author of the files if possible, and otherwise for a new build."""
+        request = work.request
+        step = NextStep((), reason, request.digest)
+        rivals = [
+            other for other in self._open if other.request.action.releases and not has_same_files(other, work)
+        ]
+
+        if authors := self._find_authors(work, action):
+            options = ("--accept-warnings other-request",) if rivals else ()
+            return self._ask(replace(step, signers=authors, options=options))
+
+        is_by_machine = request.on_behalf_of is not None and reason is PendingAction.REPEAT
+        if is_by_machine and (starters := self._find_job_starters(request, request.requesters)):
+            return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
+
+        # Builds differ, so any open request is as good as the one that someone would now be asked for.
+        if rivals:
+            return iter(())
+
+        draft = self._draft_for_new_build(request, action)
+        result = self._trial.try_each(self._state.policy.persons - work.objectors, draft)
+        if result.admitted:
+            options = ("--lift",) if draft.lifts else ()
+            return self._ask(replace(step, signers=result.admitted, needs_files=True, options=options))
+
+        if starters := self._find_job_starters(request, self._state.policy.persons):
+            return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
+        return self._cannot_finish(work, result.refusal)
+
+    def _find_authors(self, work: CeremonyState, action: Action) -> tuple[str, ...]:
+        """Return the people whose command without files would request these files, and would be admitted.
+
+        Nobody is offered the files of a CI job, because only a token shows that they are not a forgery.
+        """
+        ceremonies = self._progress.ceremonies
+        are_files_deleted = self._progress.validity is None and work.deadline + KEEP_EXPIRED_FILES <= self._at
+        if are_files_deleted:
+            return ()
+
+        authors: list[str] = []
+        for name in sorted({ceremony.request.signer for ceremony in ceremonies} & self._state.policy.persons):
+            with suppress(QuorumsealError):
+                repeated = choose_repeated(name, ceremonies, self._state, self._history)
+                if repeated.request.signer == name and has_same_files(repeated, work):
+                    authors += self._trial.try_each(
+                        [name], self._trial.draft_like(repeated.request, action)
+                    ).admitted
+        return tuple(authors)
+
+    def _find_job_starters(self, request: Request, names: Iterable[str]) -> tuple[str, ...]:
+        """Return the people among ``names`` for whom the machine that made a request could make it again."""
+        if request.on_behalf_of is None:
+            return ()
+
+        draft = self._trial.draft_like(request, request.action)
+        people = sorted(self._state.policy.persons.intersection(names))
+        return tuple(
+            name
+            for name in people
+            if self._trial.try_each([request.signer], replace(draft, on_behalf_of=name)).admitted
+        )
+
+    def _draft_for_new_build(self, request: Request, action: Action) -> Request:
+        """Return a request without waivers, which keeps only those of the earlier lifts that still matter."""
+        draft = replace(self._trial.draft_like(request, action), waivers=frozenset())
+        revocations = revocations_of(self._state, self._history, request.product)
+        applying = applicable_revocations(replace(draft, lifts=frozenset()), revocations, at=self._at)
+        return replace(draft, lifts=draft.lifts & {outcome.commit for outcome in applying})
+
+    # Approved releases
+
+    def for_missing_reports(self) -> Iterator[NextStep]:
+        for emergency in self._approved_emergencies():
+            if emergency.declarations(Report):
+                continue
+
+            digest = emergency.request.digest
+            report = Report(signer="", signed_at=self._at, request=digest, text=digest)
+            able = self._trial.try_each(self._state.policy.persons, report).admitted
+            deciders = {signed.decision.signer for signed in emergency.decisions}
+            yield NextStep(
+                _prefer(able, emergency.request.requesters | deciders), PendingAction.REPORT, digest
+            )
+
+    def for_approved_release(self) -> Iterator[NextStep]:
+        request = self._progress.main.request
+        if late_vetoes(request, self._history, self._state.policy):
+            # Nobody is advised to ratify, repeat, or sign vetoed files.
+            yield from self._stop_release(self._state.policy.persons)
+            return
+
+        if request.digest in self._facts.opposed:
+            yield from self._stop_release([self._facts.reader])
+        yield from self._witness()
+        if not has_unfinished_stop(request, self._state, self._history, at=self._at):
+            yield from self._approve_again()
+            yield from self._attend_holders()
+            yield from self._publish()
+            yield from self._replace_bundle()
+
+    def _stop_release(self, names: Iterable[str]) -> Iterator[NextStep]:
+        """Ask for a hold of a release that verifies despite an objection, or else for its revocation."""
+        main = self._progress.main
+        if self._progress.validity not in _VERIFIES:
+            return
+        if has_unfinished_stop(main.request, self._state, self._history, at=self._at):
+            return
+
+        for action, pending in _STOP_ACTIONS.items():
+            draft = replace(self._trial.draft_like(main.request, action), waivers=frozenset())
+            result = self._trial.try_each(names, draft)
+            if result.admitted:
+                yield NextStep(result.admitted, pending, main.request.digest)
+                return
+        yield from self._cannot_finish(main, result.refusal)
+
+    def _witness(self) -> Iterator[NextStep]:
+        digest = self._progress.main.request.digest
+        for commit in self._state.cosignatures.commits:
+            if commit.request == digest and self._progress.validity is Validity.AWAITS_WITNESS:
+                absent = filter(self._state.needs_cosignature_from, commit.witnesses)
+                yield NextStep(tuple(sorted(map(witness_owner, absent))), PendingAction.WITNESS, digest)
+
+    def _approve_again(self) -> Iterator[NextStep]:
+        """Ask for a ratification, or for new approvals of a release that is invalid or cannot be signed."""
+        main = self._progress.main
+        validity = self._progress.validity
+        is_emergency = main.request.action is Action.BREAK_GLASS
+        needs_approval = is_emergency or validity in _FIXED_BY_NEW_APPROVAL or self._cannot_be_signed()
+        if not needs_approval or self._is_requested_again() or self._is_refused_again():
+            return iter(())
+
+        steps = self._request(main, self._find_reason_to_request(main))
+        is_retired = validity is Validity.UNLISTED or self._is_long_expired(main)
+        is_called_off = is_delivery_called_off(
+            main.request, self._history, self._state.policy, self._state.distrusted
+        )
+        return _as_optional(steps) if is_retired or is_called_off else steps
+
+    def _cannot_be_signed(self) -> bool:
+        is_unsigned = self._facts.lacks_signature and self._progress.validity is Validity.GOOD
+        return is_unsigned and is_outdated_for_release_key(self._progress.main, self._state.policy)
+
+    def _is_requested_again(self) -> bool:
+        """Return whether an open or interrupted regular request has duties of its own for the same files."""
+        interrupted = (work for work in self._abandoned if self._at < work.deadline)
+        regular = (other for other in (*self._open, *interrupted) if other.request.action is Action.RELEASE)
+        return any(has_same_files(other, self._progress.main) for other in regular)
+
+    def _is_refused_again(self) -> bool:
+        """Return whether approvers without a veto have made a later approval of the release impossible."""
+        approved_at = self._progress.main.chain[-1].position
+        regular = (other for other in self._progress.ceremonies if other.request.action is Action.RELEASE)
+        rejected = (other for other in regular if other.ending is EndReason.REJECTED and not other.vetoed_by)
+        return any(other.rejecters_after(approved_at) & self._state.policy.persons for other in rejected)
+
+    def _attend_holders(self) -> Iterator[NextStep]:
+        holders = self._facts.awaited_holders
+        if holders and self._progress.validity is Validity.GOOD and not self._cannot_be_signed():
+            names = tuple(sorted(holder.name for holder in holders))
+            yield NextStep(
+                names, PendingAction.ATTEND_HOLDER, self._progress.main.request.digest, holders=holders
+            )
+
+    def _publish(self) -> Iterator[NextStep]:
+        stalled = (DeliveryState.NEEDS_PUBLISH, DeliveryState.REFUSED)
+        deliveries = [delivery for delivery in self._progress.deliveries if delivery.state in stalled]
+        if not deliveries:
+            return iter(())
+
+        policy = self._state.policy
+        go_ahead = GoAhead(signer="", signed_at=self._at, request=deliveries[0].request, policy=policy.digest)
+        result = self._trial.try_each(policy.persons, go_ahead)
+        if not result.admitted:
+            return self._cannot_finish(self._progress.main, result.refusal)
+        return self._ask(NextStep(result.admitted, PendingAction.PUBLISH, go_ahead.request))
+
+    def _replace_bundle(self) -> Iterator[NextStep]:
+        """The log cannot show that a bundle was replaced, so each person's duty ends when they fetch it."""
+        main = self._progress.main
+        if self._progress.validity is not Validity.GOOD or self._facts.has_fetched:
+            return
+
+        for emergency in self._approved_emergencies():
+            outcomes = {receipt.outcome for receipt in emergency.declarations(Receipt)}
+            if DeliveryOutcome.DELIVERED in outcomes and not self._is_long_expired(emergency):
+                people = _prefer(sorted(self._state.policy.persons), emergency.request.requesters)
+                yield NextStep(people, PendingAction.REPLACE_BUNDLE, main.request.digest)
+
+    # Shared steps
+
+    def _ask(self, step: NextStep) -> Iterator[NextStep]:
+        """Yield a step that advances a request, but never for a reader who has objected to that request."""
+        if step.request in self._facts.opposed:
+            step = replace(step, signers=tuple(name for name in step.signers if name != self._facts.reader))
+        if step.signers:
+            yield step
+
+    def _cannot_finish(self, work: CeremonyState, refusal: QuorumsealError | None) -> Iterator[NextStep]:
+        code = refusal.code_and_cause if refusal else ""
+        if code == "release.held":
+            yield NextStep((), PendingAction.WAIT, work.request.digest, refusal=refusal)
+        elif code not in _SETTLED_BY_QUORUM:
+            administrators = tuple(sorted(signer.name for signer in self._state.root.signers))
+            yield NextStep(administrators, PendingAction.CANNOT_FINISH, work.request.digest, refusal=refusal)
+
+    def _open_for(self, action: Action) -> list[CeremonyState]:
+        return [ceremony for ceremony in self._open if ceremony.request.action is action]
+
+    def _approved_emergencies(self) -> list[CeremonyState]:
+        approved = (ceremony for ceremony in self._progress.ceremonies if ceremony.is_committed)
+        return [ceremony for ceremony in approved if ceremony.request.action is Action.BREAK_GLASS]
+
+    def _is_long_expired(self, release: CeremonyState) -> bool:
+        until = release.ceremony.until
+        return until is not None and until + FOLLOW_UP_TIME <= self._at
+
+
+def _prefer(able: Sequence[str], involved: frozenset[str]) -> tuple[str, ...]:
+    """Return those who were involved and are still able to act, or else everyone who is able."""
+    return tuple(name for name in able if name in involved) or tuple(able)
+
+
+def _as_optional(steps: Iterable[NextStep]) -> Iterator[NextStep]:
+    return (replace(step, is_optional=True) for step in steps)

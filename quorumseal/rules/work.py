@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Defines unfinished work, which outlives the request that asked for it (ADR 65).
+
+A request names its policy, so every policy change ends all open requests. The coordinator can also end any
+request with an abort entry. Neither says that the requester has changed their mind. *Work* is therefore one
+requester's wish for one action on one version, and their newest request supplies its files. It lasts until:
+
+* it is achieved, by that request or by another one;
+* a signed objection ends that request;
+* the requester's key is blocked or revoked, or, for a hold or revocation, the requester is removed; or
+* its deadline passes.
+
+Work belongs to its requester, so a thief cannot end it by repeating it and canceling the repetition. A CI job
+is a requester of its own, because the coordinator can name anyone as the person who started the job.
+
+An unfinished hold or revocation pauses deliveries. ``quorumseal.record.duties`` says who has to continue.
+"""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, requester_keys
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.rules.termination import find_covering_stop, with_signed_end
+
+
+def newest_attempts(ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
+    """Return each requester's newest request for each action, given all requests for one version.
+
+    The signed dates decide, because the coordinator could log an old request that it had withheld.
+    """
+    newest = {}
+    for ceremony in sorted(ceremonies, key=lambda ceremony: ceremony.request.signed_at):
+        request = ceremony.request
+        newest[request.signer, request.on_behalf_of, request.action] = ceremony
+    return list(newest.values())
+
+
+def find_abandoned_work(
+    ceremonies: Sequence[CeremonyState], state: LogState, history: LogHistory
+) -> list[CeremonyState]:
+    """Return a version's requests that have ended without a decision, even if their deadline has passed."""
+    undecided = (
+        attempt for attempt in newest_attempts(ceremonies) if attempt.ending and not attempt.is_committed
+    )
+    return [
+        attempt
+        for attempt in undecided
+        if not _is_achieved(attempt, ceremonies, history) and _is_still_wanted(attempt, state, history)
+    ]
+
+
+def list_interrupted_work(
+    state: LogState, history: LogHistory, *, at: datetime, stops_of: str | None = None
+) -> Iterator[CeremonyState]:
+    """Yield all unfinished work whose request has ended, or only the stops of the product ``stops_of``."""
+    versions = []
+    for interruption in state.interrupted:
+        is_selected = stops_of is None or (
+            interruption.product == stops_of and not interruption.action.releases
+        )
+        if is_selected and at < interruption.deadline:
+            versions.append((interruption.product, interruption.version))
+
+    for product, version in dict.fromkeys(versions):
+        for work in find_abandoned_work(ceremonies_of(history, product, version), state, history):
+            if at < work.deadline and not (stops_of and work.request.action.releases):
+                yield work
+
+
+def has_unfinished_stop(release: Request, state: LogState, history: LogHistory, *, at: datetime) -> bool:
+    """Return whether someone is still trying to hold or revoke a release."""
+    if any(would_stop(ceremony.request, release) for ceremony in state.open_ceremonies.values()):
+        return True
+
+    interrupted = list_interrupted_work(state, history, at=at, stops_of=release.product)
+    return any(would_stop(work.request, release) for work in interrupted)
+
+
+def would_stop(other: Request, release: Request) -> bool:
+    """Return whether a request would hold or revoke a release, by its version or by one of its files."""
+    if other.action.releases or other.product != release.product:
+        return False
+
+    hashes = {artifact.digest.sha256 for artifact in release.artifacts}
+    shares_files = any(artifact.digest.sha256 in hashes for artifact in other.artifacts)
+    return other.version == release.version or shares_files
+
+
+def _is_achieved(attempt: CeremonyState, ceremonies: Sequence[CeremonyState], history: LogHistory) -> bool:
+    action = attempt.request.action
+    if not action.releases:
+        return find_covering_stop(attempt, history) is not None
+
+    # A regular release also achieves what an emergency asked for, but not the other way around.
+    approved = (
+        other
+        for other in ceremonies
+        if other.is_committed and other.request.action in (action, Action.RELEASE)
+    )
+    return any(other.chain[-1].position > attempt.chain[0].position for other in approved)
+
+
+def _is_still_wanted(attempt: CeremonyState, state: LogState, history: LogHistory) -> bool:
+    request = attempt.request
+    if with_signed_end(attempt, state, history).ending in (EndReason.REJECTED, EndReason.CANCELED):
+        return False
+    if not attempt.opening.value.request_is_valid or _is_discredited(attempt, state, history):
+        return False
+
+    # Nobody can reject a request that has ended, so removing its requester must end a stop and its pause.
+    members = {signer.name for signer in state.policy.signers}
+    return request.action.releases or request.requesters <= members
+
+
+def _is_discredited(attempt: CeremonyState, state: LogState, history: LogHistory) -> bool:
+    """Return whether a request may be a thief's. Removing a blocked key must not revive such a request."""
+    keys = requester_keys(attempt.ceremony)
+    if keys & state.distrusted:
+        return True
+
+    blocks = (block for key in keys for block in history.find(index_keys.blocked(key), newest=1))
+    return any(block.position > attempt.chain[0].position for block in blocks)

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Puts the result of ``quorumseal.record.duties`` into words and commands, for every screen and message.
+
+This module never decides who can or must do something. It only phrases the steps of a release record.
+"""
+
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.next_steps import NextStep, PendingAction
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
+from quorumseal.rules.delivery import DeliveryState
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.holder_text import advise_holders, describe_holders
+from quorumseal.terminal.summary_line import (
+    Viewer,
+    ratification_text,
+    request_line,
+    request_name,
+    selector_text,
+    status_command,
+    verdict_line,
+)
+
+_PURPOSES_AND_COMMANDS: Final = {
+    PendingAction.WAIT: ("check again when the hold has ended", "show {release}"),
+    PendingAction.REPORT: ("submit the incident report", "report {release} --reason TEXT"),
+    PendingAction.REPLACE_BUNDLE: ("download the bundle that replaces the emergency's", "fetch {release}"),
+    PendingAction.PUBLISH: ("deliver it now", "publish {release}"),
+    PendingAction.REQUEST_AGAIN: ("request approval of the same files again", "request {release}"),
+    PendingAction.REPEAT: ("request it again", "request {release}"),
+    PendingAction.RERUN_JOB: ("see the request once the CI job has run again", "show {release}"),
+    PendingAction.RATIFY: ("request the ratification", "request {release}"),
+    PendingAction.CANNOT_FINISH: ("change the policy", "policy edit"),
+    PendingAction.WITNESS: ("cosign the log as a witness", "wait {release}"),
+    PendingAction.VETO: ("veto it", "reject {release}{selector} --reason TEXT"),
+    PendingAction.DECIDE: ("review and approve it", "approve {release}{selector}"),
+    PendingAction.ESCALATE_AGAIN: ("declare the emergency again", "break-glass {release} --reason TEXT"),
+    PendingAction.OBJECT_AGAIN: ("object to it again", "reject {release} --request {request} --reason TEXT"),
+    PendingAction.REVOKE: ("revoke it", "revoke {release} --reason TEXT"),
+    PendingAction.HOLD: ("suspend it", "hold {release} --reason TEXT"),
+}
+
+
+def situation_text(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str:
+    """Say in complete sentences why a step is needed. ``messages.duties`` adds the rule that refuses."""
+    release = f"{record.product} {record.version}"
+    request = record.request(step.request or "")
+    _, status = request_line(record, request, viewer)
+    if request.digest == record.main_request:
+        _, status = verdict_line(record, viewer)
+
+    match step.action:
+        case PendingAction.REPORT:
+            return f"The break-glass release of {release} needs an incident report."
+        case PendingAction.REPLACE_BUNDLE:
+            return (
+                f"{release} is ratified, but was delivered with a temporary bundle, which must be replaced."
+            )
+        case PendingAction.ATTEND_HOLDER:
+            holders = describe_holders(step.holders)
+            return f"The coordinator reports that the signing of {release} is waiting for {holders}."
+        case PendingAction.PUBLISH:
+            return f"{release} is approved, but its delivery needs a go-ahead."
+        case PendingAction.REQUEST_AGAIN if (
+            request.digest == record.main_request and record.verdict.state is ReleaseState.APPROVED
+        ):
+            return (
+                f"The coordinator reports that {release} is not signed. The release key needs new approvals."
+            )
+        case PendingAction.RATIFY:
+            return ratification_text(record) or f"The break-glass release of {release} expired unratified."
+        case PendingAction.RERUN_JOB if request.is_interrupted:
+            return f"{status} If the coordinator does not resume it within a minute, rerun the CI job."
+        case PendingAction.RERUN_JOB:
+            return f"{status} To request it again, rerun the CI job, or push its tag again."
+        case PendingAction.CANNOT_FINISH:
+            return f"{request_name(record, request)} cannot be finished."
+        case PendingAction.OBJECT_AGAIN:
+            return f"Your objection never reached the log. {status}"
+    return status
+
+
+def purpose_text(step: NextStep, record: ReleaseRecord) -> str:
+    """Return what a step achieves, as a phrase that can follow the word "to"."""
+    if step.action is PendingAction.ATTEND_HOLDER:
+        return "contribute to the signature"
+
+    request = record.request(step.request or "")
+    if step.action is PendingAction.DECIDE and request.ratifies and not request.overrides:
+        return "review and ratify it"
+
+    purpose, _ = _PURPOSES_AND_COMMANDS[step.action]
+    if not step.needs_files:
+        return purpose
+    is_new_build = step.action in (PendingAction.REPEAT, PendingAction.ESCALATE_AGAIN)
+    return f"{purpose} with {'a new build' if is_new_build else 'trusted copies of the files'}"
+
+
+def command_text(step: NextStep, record: ReleaseRecord) -> str:
+    """Return the command with which one of a step's signers takes it."""
+    if step.action is PendingAction.ATTEND_HOLDER:
+        return advise_holders(step.holders)[1]
+
+    request = record.request(step.request or "")
+    _, template = _PURPOSES_AND_COMMANDS[step.action]
+    if step.action is PendingAction.DECIDE and not request.action.releases:
+        template = f"{request.action} {{release}} --reason TEXT"
+
+    release = f"{record.product}@{record.version}"
+    arguments = template.format(
+        release=f"{release} FILE" if step.needs_files else release,
+        selector=selector_text(record, request),
+        request=request.digest[7:19],
+    )
+    return " ".join(["quorumseal", arguments, *step.options])
+
+
+def find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
+    """Return the label and the command for a step, or None if the viewer has nothing to do about it.
+
+    A command for someone else omits the viewer's options.
+    """
+    if step.action is PendingAction.ATTEND_HOLDER:
+        label, command = advise_holders(step.holders)
+        return label, command + viewer.options if viewer.name in step.signers else command
+
+    purpose = purpose_text(step, record)
+    command = command_text(step, record)
+    is_for_anyone = step.action in (PendingAction.WAIT, PendingAction.RERUN_JOB)
+    if is_for_anyone or (viewer.name in step.signers and step.action is not PendingAction.WITNESS):
+        return f"To {purpose}:", command + viewer.options
+
+    if step.action is PendingAction.DECIDE:
+        return _ask_for_decision(step, record, viewer)
+    if step.action in (PendingAction.VETO, PendingAction.WITNESS):
+        return _wait_command(record, viewer)
+    if step.action is PendingAction.REPORT:
+        return None
+    return f"To {purpose}, ask {names_text(step.signers, 'or', limit=4)} to run:", command
+
+
+def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
+    """Return the closing lines of a screen as pairs of a label and a command, with the most urgent one last.
+
+    The viewer is allowed to run each command, unless its label says that someone else must run it.
+    """
+    labels = {}
+    for step in sorted(record.next_steps, key=lambda step: viewer.name in step.signers):
+        if suggestion := find_command(step, record, viewer):
+            label, command = suggestion
+            labels[command] = label
+    duties = [(label, command) for command, label in labels.items()]
+
+    if record.is_stopped:
+        return [status_command(viewer), *duties]
+    if record.verdict.state is ReleaseState.REJECTED:
+        return [_command_after_rejection(record, viewer), *duties]
+
+    is_usable = record.verdict.state is ReleaseState.APPROVED and not record.late_vetoers
+    if not is_usable or (duties and not record.verdict.break_glass):
+        return duties
+
+    release = f"{record.product}@{record.version}"
+    commands = [("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"), *duties]
+    if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
+        commands.append(("To check on the delivery:", f"quorumseal show {release}{viewer.options}"))
+    return commands
+
+
+def _ask_for_decision(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
+    """Suggest that the viewer asks others to approve a request if it is urgent, or otherwise waits."""
+    request = record.request(step.request or "")
+    names = names_text(step.signers, "or" if request.missing < len(step.signers) else "and", limit=4)
+    if request.action is not Action.RELEASE:
+        return f"Call {names} and ask them to run:", command_text(step, record)
+    if request.ratifies:
+        return f"To get it ratified, ask {names} to run:", command_text(step, record)
+    return _wait_command(record, viewer) if request in record.open_requests else None
+
+
+def _command_after_rejection(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:
+    release = f"{record.product}@{record.version}"
+    if record.request(record.main_request).machine_signer:
+        label = "Once the problem is fixed, have the CI job request it again. To see the new request:"
+        return label, f"quorumseal show {release}{viewer.options}"
+
+    label = "Once the problem is fixed, a requester can run:"
+    return label, f"quorumseal request {release} FILE{viewer.options}"
+
+
+def _wait_command(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:
+    return "To wait for the result:", f"quorumseal wait {record.product}@{record.version}{viewer.options}"

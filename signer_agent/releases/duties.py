@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives ``quorumseal.record.duties`` what this agent knows apart from the log, and collects the results."""
+
+from collections.abc import Iterable
+from datetime import datetime
+from typing import NamedTuple
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.next_steps import NextStep, PendingAction
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.record.unfinished import find_unfinished_versions
+from signer_agent.agent import Agent
+from signer_agent.signing.statements import now
+
+
+class Duty(NamedTuple):
+    """A step that one signer owes, and the release that it belongs to."""
+
+    record: ReleaseRecord
+    step: NextStep
+
+
+def read_unfinished(agent: Agent) -> list[ReleaseRecord]:
+    """Return the record of every version for which anyone may have a duty."""
+    return agent.records(find_unfinished_versions(agent.state, agent.history, at=now()))
+
+
+def duties_of(name: str, records: Iterable[ReleaseRecord]) -> list[Duty]:
+    """Return what a signer owes, most urgent first."""
+    duties = [Duty(record, step) for record in records for step in record.next_steps if step.is_owed_by(name)]
+    return sorted(duties, key=_urgency)
+
+
+def _urgency(duty: Duty) -> tuple[int, bool, datetime]:
+    request = duty.record.request(duty.step.request or "")
+    return -list(PendingAction).index(duty.step.action), request.action is Action.RELEASE, request.deadline
