@@ -231,9 +231,7 @@ def test_a_link_in_an_agents_home_does_not_make_root_read_or_plant_a_file(acme: 
 def test_an_agents_command_can_prompt_but_cannot_control_the_terminal_of_root(acme: Deployment) -> None:
     def at_terminal(script: str, exit_code: int = 0) -> str:
         line = shlex.quote(f"tty; as-agent hostile sh -c {shlex.quote(script)}")
-        return acme.agents.run(
-            f"script -qec {line} /dev/null < <(while echo y; do sleep 1; done)", exit_code=exit_code
-        )
+        return acme.agents.run(f"echo y | script -qec {line} /dev/null", exit_code=exit_code)
 
     prompted = at_terminal('tty; read answer </dev/tty; echo "answer=$answer"')
     assert "answer=y" in prompted
