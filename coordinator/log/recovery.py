@@ -164,7 +164,8 @@ def rebuild_database(
                     _copy_evidence(source.storage, target)
                     restore_signatures(source.storage, target)
             if intact is not None:
-                copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND})
+                _copy_evidence(intact, target)
+                copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND, *EVIDENCE_KINDS})
         former = replace_database(database, Path(str(target.engines.file)))
 
     return RestoreResult(

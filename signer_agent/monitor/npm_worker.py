@@ -2,24 +2,32 @@
 """The child process that unpacks an approved npm tarball, and compares it with the registry's metadata.
 
 Standard input is one line with ``Item.metadata``, followed by the tarball. Standard output describes the
-difference, and is empty if there is none.
+difference, and is empty if there is none. This process has none of the monitor's credentials, and unpacks the
+tarball in a sandbox, which cannot read them from a file either.
 
 A version may have been uploaded by ``npm publish``, so a field may also have a form that npm derives from
 the approved package.json.
 """
 
+import encodings.utf_8_sig  # noqa: F401 - The sandbox cannot import what json and tarfile load on demand.
+import gzip  # noqa: F401
 import io
 import json
 import posixpath
 import re
 import sys
 import tarfile
+import time
 from collections.abc import Collection, Iterator, Mapping
+from functools import partial
 from typing import Any, Final
 
 from quorumseal.interop.npm_metadata import expected_metadata
+from signer_agent.inspection.sandbox import run_sandboxed
 from signer_agent.monitor.items import fingerprint_of
 
+_MAX_MEMORY_BYTES: Final = 512 << 20
+_MAX_SECONDS: Final = 240
 _PROGRAM_DIRECTORY: Final = re.compile(r"^(\./)?node_modules/\.bin/")
 _GITHUB_REPOSITORY: Final = re.compile(
     r"^(?:github:|(?:git\+)?(?:(https://)|ssh://git@)github\.com/|git@github\.com:)?"
@@ -87,11 +95,24 @@ def _describe_difference(served: Mapping[str, str], tarball: bytes) -> str:
     return f"the registry's metadata differs from the tarball in: {fields}" if fields else ""
 
 
+def _compare(served: Mapping[str, str], tarball: bytes) -> bytes:
+    return json.dumps(_describe_difference(served, tarball)).encode()
+
+
 def main() -> None:
     """Compare one tarball and exit."""
     served = json.loads(sys.stdin.buffer.readline())
     tarball = sys.stdin.buffer.read()
-    sys.stdout.write(_describe_difference(served, tarball))
+    compare = partial(_compare, served, tarball)
+    answer = run_sandboxed(
+        compare,
+        memory_bytes=_MAX_MEMORY_BYTES,
+        cpu_seconds=_MAX_SECONDS,
+        until=time.monotonic() + _MAX_SECONDS,
+    )
+
+    # A sandboxed process that fails returns nothing, which is not JSON, and so cannot mean "no difference".
+    sys.stdout.write(json.loads(answer))
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from quorumseal.replay.ceremony_state import (
 )
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
-from quorumseal.replay.vetoes import lists_vetoes, omitted_vetoes, read_veto
+from quorumseal.replay.vetoes import late_vetoes, lists_vetoes, omitted_vetoes, read_veto
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
@@ -39,7 +39,8 @@ def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
     Break-glass, vetoed, and revoked releases are skipped, because a comparison treats a baseline as reviewed.
     """
     for last in last_releases(agent.history, request.product):
-        is_fully_approved = last.action is Action.RELEASE and lists_vetoes(last, agent.history)
+        is_vetoed = bool(late_vetoes(last, agent.history, agent.state.policy))
+        is_fully_approved = last.action is Action.RELEASE and not is_vetoed
         if last.version != request.version and is_fully_approved:
             ceremony = load_ceremony(agent.history, last.digest)
             if _validity_of(agent, ceremony) in (Validity.GOOD, Validity.AWAITS_WITNESS):
@@ -94,7 +95,7 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
 def find_invalidated(agent: Agent, release: ReleaseId) -> CeremonyState | None:
     """Return a version's latest release if that release is invalid because it depends on a revoked key."""
     last = approved_releases(agent.history, release)[-1:]
-    if last and not lists_vetoes(last[0].request, agent.history):
+    if last and late_vetoes(last[0].request, agent.history, agent.state.policy):
         return None  # Nobody should be asked to approve vetoed files again.
 
     is_release = bool(last) and last[0].request.action is Action.RELEASE

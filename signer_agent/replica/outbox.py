@@ -30,6 +30,7 @@ from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Objection, Receipt, Veto, attachments_of
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
+from signer_agent.replica.own_requests import forget_logged_request, remember_request
 from signer_agent.replica.own_stops import (
     SavedStatement,
     find_own_stop,
@@ -78,6 +79,8 @@ class Outbox:
             attachments=tuple(attachment.data for attachment in attachments),
         )
         remember_statement(self._database.home, item.statement, self._replica, about=about, saved=saved)
+        if isinstance(item.statement, Request):
+            remember_request(self._database.home, envelope.payload)
         self._store(item.statement.digest, saved)
         return item
 
@@ -105,6 +108,8 @@ class Outbox:
             item = OutboxItem(envelope=envelope, statement=statement)
             if is_logged(envelope, self._replica) or self._is_given_up(statement):
                 self._forget(item)
+                if isinstance(statement, Request):
+                    forget_logged_request(self._database.home, statement)
             else:
                 found.append(item)
         return found

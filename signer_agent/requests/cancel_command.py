@@ -29,6 +29,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_group,
 )
+from signer_agent.replica.own_requests import list_unlogged_requests
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,
@@ -37,7 +38,7 @@ from signer_agent.review.objections import (
     no_open_release_error,
     sign_objections,
 )
-from signer_agent.signing.statements import attach_text, read_text, sign_draft
+from signer_agent.signing.statements import attach_text, now, read_text, sign_draft
 
 ABOUT: Final = """\
 Cancel a request that you made, or that a CI job made on your behalf. If your
@@ -82,20 +83,20 @@ def run(options: Options) -> int:
 
 
 def _find_unlogged_requests(context: CommandContext, options: Options) -> list[Request]:
-    """Return the signer's requests to release this version that the log lacks, and that are not canceled."""
-    if options.request is not None:
-        return []
+    """Return the signer's requests for this version that the log lacks, and that are not canceled yet."""
+    agent = context.agent
+    unsent = (item.statement for item in agent.outbox.unlogged())
+    canceled = {statement.request for statement in unsent if isinstance(statement, Rejection)}
 
-    statements = [item.statement for item in context.agent.outbox.unlogged()]
-    canceled = {statement.request for statement in statements if isinstance(statement, Rejection)}
-    requests = [statement for statement in statements if isinstance(statement, Request)]
-    return [
-        request
-        for request in requests
-        if ReleaseId.of(request) == options.release
-        and request.action.releases
-        and request.digest not in canceled
-    ]
+    requests = []
+    for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
+        is_selected = request.digest.startswith(f"sha256:{options.request or ''}")
+        if is_selected and ReleaseId.of(request) == options.release and request.digest not in canceled:
+            requests.append(request)
+
+    if options.yes and options.request is None:  # A script has to name a hold or a revocation.
+        return [request for request in requests if request.action.releases]
+    return requests
 
 
 def _cancel_unlogged_and_fail(
@@ -103,7 +104,8 @@ def _cancel_unlogged_and_fail(
 ) -> NoReturn:
     """Save cancellations that will follow their requests into the log, and report that as a failure."""
     agent = context.agent
-    context.screen.line(f"Cancel your request for {options.release}, which is not in the log yet?")
+    for request in requests:
+        context.screen.line(f"Cancel your request for {describe_request(request)}, which is not in the log?")
 
     # The coordinator must not be able to shield a logged request by withholding another one.
     still_open = (ceremony.request for group in context.open_groups(options.release) for ceremony in group)
@@ -122,10 +124,10 @@ def _cancel_unlogged_and_fail(
     error = UserFacingError(
         "log.withheld",
         f"Your cancellation of {options.release} is saved, but it cannot be logged before its request",
-        "Your next command resends both. To see which requests are then open, run:",
+        "Your agent sends it as soon as it can be logged. To check, run:",
         command=context.command("list"),
     )
-    error.warnings = ("The release can still ship. Tell your colleagues directly.",)
+    error.warnings = ("The request can still be approved. Tell your colleagues directly.",)
     raise error
 
 

@@ -2,6 +2,7 @@
 """Checks that npm tarballs are unpacked only in a worker, which inherits no credentials."""
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
@@ -39,3 +40,16 @@ def test_a_crashed_parser_does_not_count_as_a_match(tmp_path: Path, monkeypatch:
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     with pytest.raises(CannotTellError):
         compare_an_honest_package()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only the sandbox on Linux forbids opening files")
+def test_a_subverted_parser_cannot_open_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    marker = tmp_path / "escaped"
+    parser = f"import io\nTarError = ValueError\ndef open(**_):\n    return io.open({str(marker)!r}, 'w')\n"
+    (tmp_path / "tarfile.py").write_text(parser)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+
+    with pytest.raises(CannotTellError):
+        compare_an_honest_package()
+
+    assert not marker.exists()

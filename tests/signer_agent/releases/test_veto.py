@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.errors import CoordinatorError
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.policy import Action
@@ -313,3 +314,36 @@ def test_a_request_that_is_kept_out_of_the_log_can_be_canceled(people: CliOrg) -
     people.link.take = people.link.take_now
     people.run("rita", "list")
     assert [ceremony.ending for ceremony in people.ceremony_states()] == ["cancelled", "cancelled"]
+
+
+def test_a_pretended_refusal_and_a_decoy_do_not_deflect_a_cancellation(people: CliOrg) -> None:
+    withheld = []
+
+    def pretend_to_refuse(envelope: Envelope) -> None:
+        withheld.append(envelope)
+        raise CoordinatorError("request.vetoes", release="widget@1.0")
+
+    people.link.take = pretend_to_refuse
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+    people.link.take = people.link.take_now
+    people.org.submit_request("ci", on_behalf_of="rita", artifacts=OTHER_FILES)
+
+    people.run("rita", "cancel widget@1.0 --yes", exit_code=3)
+    people.org.cosign_checkpoint("alice bob carol")
+    people.run("rita", WAIT, exit_code=3)
+
+    people.link.take_now(withheld[0])
+    people.run("rita", "list")
+    assert not people.org.state.open_ceremonies
+
+
+def test_a_withheld_revocation_can_be_canceled(people: CliOrg) -> None:
+    people.org.release()
+    people.link.take = lambda _: None
+    people.run("rita", "revoke widget@1.0 --reason Mistake. --yes", exit_code=3)
+
+    people.run("rita", "cancel widget@1.0", "yes", exit_code=3)
+
+    people.link.take = people.link.take_now
+    people.run("rita", "list")
+    assert people.ceremony_states()[-1].ending == "cancelled"
