@@ -82,7 +82,7 @@ def play_week(people: CliOrg) -> None:
         revoked_keys=revoked_keys("dan dan/spare dan/witness", before_theft),
         notes=replace(org.settings, agents=agents).to_json(),
     )
-    people.run("rita", "request --reapprove --yes")
+    people.run("rita", "request widget@1.4 --yes")
     approve(people, "1.4")
 
     org.change(signers=(*org.state.policy.signers, signer("pia", "security")))

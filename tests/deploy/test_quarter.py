@@ -282,7 +282,7 @@ def cover_the_vacation_of_bob(quarter: Quarter) -> None:
     eventually(lambda: quarter.team.state("1.3", "dave") == "waiting", "the resumed request", pause=0.5)
     # Dave can fill either of his two roles, so the team does not have to wait for Bob.
     assert "alice can also approve" in quarter.run("dave", approve, "yes").text
-    quarter.run("carol", suggested(quarter.run("carol", "list"), "approve --reapprove"), "yes")
+    quarter.run("carol", suggested(quarter.run("carol", "list"), "approve"), "yes")
     quarter.approve("1.3", "approve", "alice")
     assert "security dave" in quarter.verify("1.3").text
 

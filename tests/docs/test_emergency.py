@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the guides for requesting, resuming, and revoking releases, and for break-glass releases."""
+"""Runs the guides for requesting, repeating, and revoking releases, and for break-glass releases."""
 
 from datetime import timedelta
 
@@ -65,7 +65,7 @@ def test_a_break_glass_release_is_shipped_and_ratified_as_the_guide_shows(team: 
     guide.check_all_ran()
 
 
-def test_requests_are_resumed_after_a_policy_change_as_the_guide_shows(team: ProcessOrg) -> None:
+def test_requests_are_repeated_after_a_policy_change_as_the_guide_shows(team: ProcessOrg) -> None:
     guide = Guide("how-to/change-policy.md", team.create_organization())
     team.release("1.1", approvers="bob")
     team.run("alice", "policy edit --renew --yes")

@@ -153,11 +153,10 @@ def test_the_team_recovers_from_a_stolen_laptop(team: ProcessOrg) -> None:
     guide.run("alice", "quorumseal team reset")
     guide.run("bob", "quorumseal policy sign")
     guide.run("alice", "quorumseal request")
-    for name in "alice", "bob", "carol-new":
-        team.computer(f"{name}/archive")
-        team.copy_to(f"{name}/archive/widget@1.1", team.computer("alice") / "widget-1.1.tar.gz")
+    for name in "bob", "carol-new":
+        team.copy_to(f"{name}/widget@1.1", team.computer("alice") / "widget-1.1.tar.gz")
     guide.run("bob", "quorumseal approve")
-    team.run("alice", "approve --reapprove archive --yes")
-    team.run("carol-new", "approve --reapprove archive --yes --accept-warnings not-approved-by-you")
+    assert "never approved" in team.run("carol-new", "review widget@1.1").text
+    team.run("carol-new", "approve widget@1.1 --yes --accept-warnings not-approved-by-you")
     assert [team.state(version) for version in ("1.0", "1.1")] == ["approved", "approved"]
     guide.check_all_ran()

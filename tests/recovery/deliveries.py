@@ -44,8 +44,6 @@ def _adopt_target(
     )
     organization.change_policy(f"policy edit {policy_file} {options}", root_quorum)
     model.targets += (name,)
-    if model.unfinished_request:
-        model.unfinished_request.has_new_target = True
 
     # The shell starts much faster than ``quorumseal-target directory``, which has its own tests.
     deliver, withdraw = (

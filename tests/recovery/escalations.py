@@ -113,24 +113,16 @@ class _Escalation:
         organization.story.reach(f"{name} {when}")
         _INTERRUPTIONS[name](organization)
         if model.policy_number > policy_number:
-            self._request_again(is_resumable=name == "policy change")
+            self._request_again()
+            if name == "policy change":
+                model.unfinished_request = None  # The chosen seeds rely on nobody repeating that request.
         if self._commit is None:
             self._check_waits()
 
-    def _request_again(self, *, is_resumable: bool) -> None:
-        """A new policy has ended both requests. Only the regular one can be resumed, in the same log."""
-        organization, requester, colleague = self._organization, self._requester, self._colleague
-        if is_resumable:
-            self._model.unfinished_request = None  # These commands may resume that request too.
-            output = organization.attempt(requester, "request --reapprove --yes").text
-            output += organization.attempt(colleague, "approve --reapprove --yes").text
-            renewed = organization.open_approvers(colleague, self._version, only_renewed=True)
-            Invariant.PROCEDURES_SUCCEED.check(
-                renewed == {requester.name, colleague.name}, f"Only {sorted(renewed)} could renew: {output}"
-            )
-        else:
-            self._run_with_files(requester, "request")
-            self._run_with_files(colleague, "approve")
+    def _request_again(self) -> None:
+        """A new policy has ended both requests, so the members repeat them, and review the files again."""
+        self._run_with_files(self._requester, "request")
+        self._run_with_files(self._colleague, "approve")
         if self._commit is None:
             self._take_over()
 

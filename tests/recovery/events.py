@@ -270,12 +270,6 @@ def recover_from_theft(organization: RecoveryScenario) -> None:
     organization.check_policy_adopted(second)
     model.record_recovery(drafter, replacement)
 
-    # A version whose release is now void can be requested again, but its reviews have been used.
-    void_versions = [release.version for release in model.releases if release.expectation is Expectation.VOID]
-    for request in model.finished_requests:
-        if request.version in void_versions and can_continue(organization, request):
-            _repeat_finished_request(organization, request)
-
 
 def _current_theft(organization: RecoveryScenario) -> Theft:
     assert organization.model.theft is not None
@@ -343,36 +337,27 @@ def can_continue(organization: RecoveryScenario, request: ReviewedRequest) -> bo
     return request.has_same_keys and {request.requester, request.reviewer} <= {*organization.model.available}
 
 
-def resume_request(organization: RecoveryScenario) -> None:
-    """Resume an interrupted request without a second review, end it, and then try to reuse the review."""
+def repeat_request(organization: RecoveryScenario) -> None:
+    """Have the author repeat an interrupted request without listing its files, and then end that request."""
     model, story = organization.model, organization.story
     request = model.unfinished_request
     assert request is not None
     requester, reviewer, version = request.requester, request.reviewer, request.version
     ending = story.choice(["commit", "cancellation", "veto"])
     organization.tell(
-        f"{requester.name} resumes the request for version {version}, which ends with a {ending}.",
-        f"resumed request ends with a {ending}",
+        f"{requester.name} repeats the request for version {version}, which ends with a {ending}.",
+        f"repeated request ends with a {ending}",
     )
-    # These commands also offer void releases for a new review. They fail for those, because no laptop keeps
-    # an artifact, so the test looks at the request instead of the exit code.
-    output = organization.attempt(requester, "request --reapprove --yes").text
+    output = organization.run(requester, f"request widget@{version} --yes").text
+    organization.approve(requester, version)
     expected = {requester.name}
     if ending == "commit" or story.chance(0.5):
-        output += organization.attempt(reviewer, "approve --reapprove --yes").text
+        organization.approve(reviewer, version)
         expected.add(reviewer.name)
-    if request.has_new_target:
-        renewed = sorted(organization.open_approvers(requester, version))
-        Invariant.DELIVERIES_FOLLOW_APPROVALS.check(
-            not renewed, f"{renewed} renewed an approval that was given for other targets: {output}"
-        )
-    if request.may_need_review or request.has_new_target:
-        for member in (requester, reviewer):
-            if member.name in expected:
-                organization.approve(member, version)
+
     approvers = organization.open_approvers(requester, version)
     Invariant.PROCEDURES_SUCCEED.check(
-        approvers == expected, f"The resumed request has approvals from {sorted(approvers)}: {output}"
+        approvers == expected, f"The repeated request has approvals from {sorted(approvers)}: {output}"
     )
 
     if ending == "commit":
@@ -385,26 +370,3 @@ def resume_request(organization: RecoveryScenario) -> None:
         vetoer = story.choice(model.available_in("security"))
         organization.run(vetoer, f"reject widget@{version} --reason suspicious --yes")
     model.unfinished_request = None
-    model.finished_requests.append(request)
-    _repeat_finished_request(organization, request)
-
-
-def _repeat_finished_request(organization: RecoveryScenario, request: ReviewedRequest) -> None:
-    requester, reviewer, version = request.requester, request.reviewer, request.version
-    error = forgeries.send_repeated_request(organization.machines.directory(requester.laptop), version)
-    if error is not None:
-        organization.tell(f"{requester.name} repeats the request for {version}, and gets the error {error}.")
-        return
-    organization.tell(
-        f"{requester.name} repeats the request for {version}, and {reviewer.name} runs"
-        " `approve --reapprove`.",
-        "request repeated after its review was used",
-    )
-    # If the coordinator has kept the files for a publisher, the command downloads and reviews them again.
-    has_files = (
-        "The downloaded files match" in organization.attempt(reviewer, "approve --reapprove --yes").text
-    )
-    Invariant.REVIEWS_COUNT_ONCE.check(
-        reviewer.name not in organization.open_approvers(reviewer, version, only_renewed=has_files),
-        f"{reviewer.name} approved version {version} again without a new review.",
-    )

@@ -98,7 +98,7 @@ def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
     )
     can_reset = organization.story.number >= _FIRST_EMERGENCY_SEED and can_change_policy and theft is None
     is_interrupted = request is not None and request.policy_number < model.policy_number
-    can_resume = request is not None and is_interrupted and events.can_continue(organization, request)
+    can_repeat = request is not None and is_interrupted and events.can_continue(organization, request)
 
     table: list[tuple[Event, int, object]] = [
         (events.release, 2, can_release),
@@ -109,7 +109,7 @@ def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
         ),
         (events.revoke_release, 2, can_release and model.valid_releases),
         (events.leave_request_open, 1, can_release and request is None),
-        (events.resume_request, 8, can_release and can_resume),
+        (events.repeat_request, 8, can_release and can_repeat),
         (events.amend_policy, 3, can_change_policy),
         (events.rotate_key, 4 if theft else 1, can_change_policy),
         (events.lose_passphrase, 6, can_reset and events.members_who_can_be_reset(organization)),

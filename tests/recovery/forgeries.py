@@ -6,7 +6,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.key_blocks import keys_of
@@ -27,16 +26,6 @@ def send_future_rejection(laptop: Path, version: str, role: str) -> str | None:
             request=ceremonies_of(agent.history, "widget", version)[-1].request.digest,
             roles=frozenset({role}),
         )
-
-    return _send(laptop, draft)
-
-
-def send_repeated_request(laptop: Path, version: str) -> str | None:
-    """Repeat the first request for a version exactly, except for its policy and its date."""
-
-    def draft(agent: Agent) -> Statement:
-        original = ceremonies_of(agent.history, "widget", version)[0].request
-        return replace(original, policy=agent.state.policy.digest, signed_at=now())
 
     return _send(laptop, draft)
 

@@ -34,9 +34,6 @@ class Invariant(Enum):
         "The option --yes signs no proposal that the signer neither drafted nor named, except for a change of"
         " the log alone."
     )
-    REVIEWS_COUNT_ONCE = (
-        "One review contributes to at most one commit, and to none after a cancellation or a veto."
-    )
     CONFIRMED_STOPS_HOLD = (
         "Once a stop is reported as confirmed, no vetoed request gets a bundle, no later status file omits"
         " the hold or revocation, and no publisher or signing host acts against the stop."

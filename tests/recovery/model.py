@@ -91,10 +91,6 @@ class ReviewedRequest:
     reviewer: Member
     policy_number: int
     """The policy under which the request was last made. Any later policy has interrupted it."""
-    may_need_review: bool = False
-    """Whether a release was revoked or may have become void since the request, which prevents a renewal."""
-    has_new_target: bool = False
-    """Whether the policy has gained a target since the review, which must prevent a renewal."""
 
     def __post_init__(self) -> None:
         self._rotations = (self.requester.rotations, self.reviewer.rotations)
@@ -119,8 +115,6 @@ class Model:
     theft: Theft | None = None
     thief_proposals: set[str] = field(default_factory=set)
     unfinished_request: ReviewedRequest | None = None
-    finished_requests: list[ReviewedRequest] = field(default_factory=list)
-    """The resumed requests whose review was used up by a commit, a cancellation, or a veto."""
     publisher: Member | None = None
     targets: tuple[str, ...] = ()
     checked_commits: int = 0
@@ -183,12 +177,6 @@ class Model:
 
     def record_commit(self, version: str, signers: list[Member], *, is_release: bool = True) -> None:
         self.commits.append(Commit(version, signers, self.policy_number, is_release, targets=self.targets))
-        if not is_release:
-            self._record_lost_release()
-
-    def _record_lost_release(self) -> None:
-        if self.unfinished_request:
-            self.unfinished_request.may_need_review = True
 
     def record_block(self, member: Member) -> None:
         member.is_blocked = True
@@ -215,9 +203,6 @@ class Model:
         theft = self.theft
         assert theft is not None
         for position, commit in enumerate(self.commits):
-            is_safe = position < theft.earlier_commits and self.has_evidence(drafter, position)
-            if theft.victim in commit.signers and not is_safe:
-                self._record_lost_release()
             if theft.victim not in commit.signers or commit.expectation is Expectation.REVOKED:
                 continue
             if position >= theft.earlier_commits:

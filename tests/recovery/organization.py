@@ -186,14 +186,14 @@ class RecoveryScenario:
 
     def build(self) -> str:
         """Build the next version, and return its name."""
-        # Names without an order avoid the warning about a resumed request that a later version has overtaken.
+        # Names without an order avoid the warning about a repeated request that a later version overtook.
         version = f"build-{next(self.numbers)}"
         (self.machines.directory(download_site(version)) / artifact_name(version)).write_text(version)
         return version
 
     @contextmanager
     def lending_artifact(self, who: Member | str, version: str) -> Iterator[str]:
-        """Put an artifact on a laptop for one review only, so that no later approval is a new review."""
+        """Put an artifact on a laptop for one command only, so that no later command can rely on it."""
         laptop = self.machines.directory(who.laptop if isinstance(who, Member) else who)
         name = artifact_name(version)
         shutil.copy(self.machines.directory(download_site(version)) / name, laptop)
@@ -225,12 +225,12 @@ class RecoveryScenario:
         self.publish(version, signers)
         return version
 
-    def open_approvers(self, member: Member, version: str, *, only_renewed: bool = False) -> set[str]:
+    def open_approvers(self, member: Member, version: str) -> set[str]:
         """Return the names of everyone who has approved an open request for a version."""
         requests = self.attempt(member, f"show widget@{version} --json").json["record"]["requests"]
         seats = [seat for request in requests if request["is_open"] for seat in request["roles"]]
         approvals = (approval for seat in seats for approval in seat["approvals"])
-        return {approval["signer"] for approval in approvals if approval["is_renewed"] or not only_renewed}
+        return {approval["signer"] for approval in approvals}
 
     # Policies.
 

@@ -202,7 +202,7 @@ def lose_coordinator(organization: RecoveryScenario) -> None:
 
 def check_new_log_adopted(organization: RecoveryScenario, member: Member) -> None:
     organization.check_policy_adopted(member)
-    # No approval is renewed across logs, because the new log may have lost a veto.
+    # The new log may have lost the request, so its author cannot be expected to repeat it.
     organization.model.unfinished_request = None
 
 

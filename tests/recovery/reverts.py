@@ -6,7 +6,7 @@ with a design that was rejected. The replacement applies to the coordinator and 
 name no longer exists, ``setattr`` fails, so a refactoring cannot silently disable a revert.
 """
 
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Set
 from datetime import datetime
 from itertools import takewhile
 from typing import Any, Final
@@ -21,11 +21,11 @@ from quorumseal.policy import policy_edits
 from quorumseal.policy.key_and_release_history import CommitTimes
 from quorumseal.release_key import policy_receipts
 from quorumseal.replay import index_keys, log_state, vetoes
-from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.stops import StopTracker
-from quorumseal.rules import approval_renewal, break_glass, delivery
+from quorumseal.rules import break_glass, delivery
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from signer_agent.decisions import reject_command
@@ -111,19 +111,6 @@ def sign_any_proposal_with_yes(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(sign_command, "check_may_sign_unnamed", lambda *_: None)
 
 
-def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
-    """An approval can be renewed although a later request ended. This design was rejected, too."""
-
-    def since_last_ending(cases: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
-        return [
-            ceremony_state
-            for ceremony_state in cases
-            if ceremony_state.is_interrupted or not ceremony_state.ending
-        ]
-
-    patch.setattr(approval_renewal, "_since_last_end", since_last_ending)
-
-
 def confirm_every_logged_stop(patch: pytest.MonkeyPatch) -> None:
     """Without rule 1 of ADR 60, a stop counts as confirmed although witnesses or publishers lack it."""
     patch.setattr(StopTracker, "find_shortfalls", lambda *_, **__: [])
@@ -185,7 +172,6 @@ REVERTS: Final[dict[str, Revert]] = {
         end_blocks_with_every_policy,
         forget_absent_witnesses,
         sign_any_proposal_with_yes,
-        renew_used_approvals,
         confirm_every_logged_stop,
         confirm_policies_without_receipts,
         restore_the_longest_history,

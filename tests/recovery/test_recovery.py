@@ -16,7 +16,7 @@ SITUATIONS: Final = {
         *("release", "future-dated rejection", "backdated theft", "block", "recovery"),
         *("recovery by a drafter who was offline", "colluders block the whole root"),
         *("open request", "policy change that interrupts a request"),
-        *("resumed request ends with a cancellation", "request repeated after its review was used"),
+        "repeated request ends with a cancellation",
     },
     13: {
         *("thief's proposal", "vacation", "return after a restore", "restore of a stale backup"),
@@ -24,10 +24,10 @@ SITUATIONS: Final = {
     },
     23: {
         *("revocation", "rotation", "departure", "theft", "blocked thief completes a proposal"),
-        *("resumed request ends with a commit", "new log on a new machine"),
+        *("repeated request ends with a commit", "new log on a new machine"),
     },
     30: {"restore behind the status file", "new log"},
-    38: {"rotation after a theft", "resumed request ends with a veto"},
+    38: {"rotation after a theft", "repeated request ends with a veto"},
     39: {"colluders block a root quorum", "newcomer"},
     184: {
         "hidden veto of one of two parallel requests",
@@ -83,7 +83,6 @@ DETECTIONS: Final = [
     (reverts.end_blocks_with_every_policy, 23, Invariant.BLOCKED_KEYS_MAKE_NO_STATEMENTS),
     (reverts.forget_absent_witnesses, 39, Invariant.RESTORES_KEEP_ONE_HISTORY),
     (reverts.sign_any_proposal_with_yes, 30, Invariant.YES_SIGNS_ONLY_KNOWN_PROPOSALS),
-    (reverts.renew_used_approvals, 4, Invariant.REVIEWS_COUNT_ONCE),
     (reverts.confirm_every_logged_stop, 38, Invariant.CONFIRMED_STOPS_HOLD),
     (reverts.confirm_every_logged_stop, 13, Invariant.CONFIRMED_STOPS_HOLD),
     (reverts.confirm_policies_without_receipts, 23, Invariant.CONFIRMED_STOPS_HOLD),

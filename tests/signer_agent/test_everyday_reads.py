@@ -79,7 +79,7 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         measure(f"review {action}", "alice", f"{action} widget@{year}.{number} --reason Broken. --yes")
     measure("policy show", "alice", "policy show --json")
     measure("policy keys", "alice", "policy show --keys")
-    measure("reapprove", "alice", "request --reapprove --yes")
+    measure("request queue", "alice", "request")
     confirmed = f"--key {name}/{joint_fingerprint(key(name), key(f'{name}/witness'))}"
     for change, whom, options in ("add", f"{name} security", confirmed), ("remove", name, ""):
         measure(change, "alice", f"team {change} {whom} {options} --yes")

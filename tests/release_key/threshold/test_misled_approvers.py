@@ -49,17 +49,17 @@ def plant_and_invalidate(site: HolderHarness) -> Request:
     return org.submit_request("rita/evil", artifacts=(backdoor,))
 
 
-def test_reapprove_skips_files_that_only_another_key_with_the_signers_name_approved(
+def test_a_script_refuses_files_that_only_another_key_with_the_signers_name_approved(
     site: HolderHarness,
 ) -> None:
     site.org.approve(site.org.submit_request(), "alice")  # This is the real 1.0, which everybody remembers.
     again = plant_and_invalidate(site)
     for name in QUORUM.split():
-        assert "Your key never approved" in site.cli.refused(name, "approve --reapprove --yes").text
+        assert "Your key never approved" in site.cli.refused(name, "approve widget@1.0 --yes").text
     assert site.refusals(again) == {"share.release_invalid"}
 
 
-def test_reapprove_marks_only_the_releases_that_the_signer_includes_without_having_approved_them(
+def test_a_review_marks_only_the_invalid_releases_that_the_signer_never_approved(
     site: HolderHarness,
 ) -> None:
     org, head = site.org, site.org.state.witness_state.head
@@ -70,13 +70,12 @@ def test_reapprove_marks_only_the_releases_that_the_signer_includes_without_havi
     revoke(site, OUTSIDERS, head)
     for version in ("1.0", "2.0"):
         org.submit_request(version=version, artifacts=(subject(content=version.encode()),))
-    line = "approve --reapprove --accept-warnings not-approved-by-you"
-    screen = site.cli.refused("bob", line, "no", "no").text
-    marked = [f"widget {version}: Your key never approved" in screen for version in ("1.0", "2.0")]
-    assert marked == [False, True], screen
+
+    assert "Your key never approved" not in site.cli.refused("bob", "approve widget@1.0", "no").text
+    assert "Your key never approved" in site.cli.refused("bob", "approve widget@2.0", "no").text
 
 
-def test_reapprove_skips_files_that_the_signer_approved_for_another_source(site: HolderHarness) -> None:
+def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site: HolderHarness) -> None:
     org, head = site.org, site.org.state.witness_state.head
     org.put(signer("mallory", "managers"))
     org.change_settings(sources=source("github.com/mallory/widget"))
@@ -84,18 +83,20 @@ def test_reapprove_skips_files_that_the_signer_approved_for_another_source(site:
     org.change_settings(sources=None)
     revoke(site, "mallory", head)
     org.submit_request()
-    assert "Your key never approved" in site.cli.refused("bob", "approve --reapprove --yes").text
+    assert "Your key never approved" in site.cli.refused("bob", "approve widget@1.0 --yes").text
 
 
 def test_a_release_that_outsiders_approved_does_not_hide_an_earlier_veto(site: HolderHarness) -> None:
     site.org.reject(site.org.submit_request(artifacts=(subject(content=BACKDOOR),)), "bob", "security")
     plant_and_invalidate(site)
     for name in ("bob", "carol"):
-        result = site.cli.refused(name, "approve --reapprove --yes --accept-warnings not-approved-by-you")
+        result = site.cli.refused(name, "approve widget@1.0 --yes --accept-warnings not-approved-by-you")
         assert "bob vetoed this version" in result.text
 
 
-def test_an_approval_in_a_demo_is_not_renewed_as_a_real_one(site: HolderHarness) -> None:
+def test_a_request_from_a_demo_is_approved_only_after_the_demo_has_ended(
+    site: HolderHarness,
+) -> None:
     org = site.org
     org.change_settings(demo=True)
     practice = org.submit_request()
@@ -103,7 +104,7 @@ def test_an_approval_in_a_demo_is_not_renewed_as_a_real_one(site: HolderHarness)
         assert site.cli.refused(name, "approve widget@1.0 --yes").code == "policy.demo_changed"
     org.change_settings(demo=False)
     org.resume(practice)
-    site.cli.refused("bob", "approve --reapprove --yes", exit_code=0)
+    assert site.cli.signers() == []
     site.cli.run("bob", "approve widget@1.0 --yes")
 
 

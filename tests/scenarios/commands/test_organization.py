@@ -112,16 +112,16 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     assert team.run("carol-new", "join").text.endswith(sign)
     team.run("alice", f"policy sign --since {theft} --key {joined.reply} --yes")
     signed = team.sign_proposal("bob")
-    assert signed.text.endswith("quorumseal request --reapprove")
+    assert signed.text.endswith("quorumseal request widget@1.1")
     give_status(team, signed)
 
     assert team.run("carol", "hold widget@1.0 --reason Mine --yes", exit_code=3).code == "caller.unknown"
     assert team.verify("1.1").code == "release.revoked_key"
-    team.run("alice", "request --reapprove --yes")
+    team.run("alice", "request widget@1.1 --yes")
     team.build("1.1")  # for the new laptop
     for name in "alice", "bob":
-        team.run(name, "approve --reapprove --yes")
-    team.run("carol-new", "approve --reapprove --yes --accept-warnings not-approved-by-you")
+        team.run(name, "approve widget@1.1 --yes")
+    team.run("carol-new", "approve widget@1.1 --yes --accept-warnings not-approved-by-you")
     team.publish("widget@1.1")
     assert [team.verify(version).exit for version in ("1.0", "1.1", "1.2")] == [0, 0, 4]
 

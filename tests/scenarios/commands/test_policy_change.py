@@ -8,7 +8,7 @@ from tests.harness.process_org import ProcessOrg
 pytestmark = pytest.mark.slow
 
 
-def test_requests_that_a_new_policy_interrupts_are_released_without_a_second_review(team: ProcessOrg) -> None:
+def test_requests_that_a_new_policy_interrupts_are_released_after_a_second_review(team: ProcessOrg) -> None:
     team.create_organization()
     for version in ("1.0", "1.1"):
         team.run("alice", f"request widget@{version} {team.build(version)} --reason Faster. --yes")
@@ -16,13 +16,17 @@ def test_requests_that_a_new_policy_interrupts_are_released_without_a_second_rev
     proposal = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
     adopted = team.run("bob", f"policy sign {proposal} --yes").text
 
-    team.run("alice", "request --reapprove --yes")
-    team.run("bob", "approve --reapprove --yes")
+    assert "quorumseal request" in adopted
+    duties = team.run("alice", "list --json").json["duties"]
+    commands = [duty["command"] for duty in duties]
+    assert commands == ["quorumseal request widget@1.0", "quorumseal request widget@1.1"]
+
     for version in ("1.0", "1.1"):
-        assert team.record(version)["verdict"]["state"] == "waiting"
-        team.run("carol", f"approve widget@{version} --yes")
+        assert "Faster." in team.run("alice", f"request widget@{version} --yes").text
+        for name in "alice", "carol":
+            team.run(name, f"approve widget@{version} --yes")
+        assert team.state(version) == "waiting"  # Bob's first approval no longer counts.
+
+        team.run("bob", f"approve widget@{version} --yes")
         team.publish(f"widget@{version}")
         assert team.verify(version).exit == 0
-    assert "2 interrupted requests can be resumed" in adopted
-    assert "Ask alice to run: quorumseal request --reapprove" in adopted
-    assert "quorumseal approve --reapprove" in adopted

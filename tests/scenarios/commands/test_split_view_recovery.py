@@ -75,13 +75,13 @@ def test_a_recovery_discards_a_veto_only_if_people_agree_and_then_warns_every_ap
             files = "widget-1.0.txt" if line == "request" else ""
             assert "A recovery discarded" in machines.run(name, f"{line} widget@1.0 {files}").text
         assert machines.run("alice", "request widget@1.0 widget-1.0.txt --yes").exit == 3
-        machines.run("alice", "request --reapprove --yes")
+        machines.run("alice", "request widget@1.0 --yes")
         for name in "alice", "bob", "dan":
-            for line in "approve --reapprove --yes", "approve widget@1.0 widget-1.0.txt --yes":
+            for line in "approve widget@1.0 --yes", "approve widget@1.0 widget-1.0.txt --yes":
                 machines.run(name, line)
-        (*_, resumed) = run(machines, "dan", "show widget@1.0 --json").json["record"]["requests"]
-        assert resumed["is_open"]
-        assert not any(role["approvals"] for role in resumed["roles"])
+        (*_, repeated) = run(machines, "dan", "show widget@1.0 --json").json["record"]["requests"]
+        assert repeated["is_open"]
+        assert not any(role["approvals"] for role in repeated["roles"])
         assert "Split view" in machines.run("carol", "audit check").text
 
 
