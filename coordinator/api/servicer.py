@@ -33,6 +33,8 @@ from coordinator.membership.membership import (
     take_proposal,
 )
 from coordinator.process.limits import MIB, Limits
+from coordinator.publishing.service_store import read_value
+from coordinator.publishing.signing_facts import read_signing_facts
 from coordinator.storage.storage import Transaction
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
@@ -104,6 +106,7 @@ def read_record(
         transaction,
         transaction.attachments(digests_to_read(ceremonies, transaction)),
         at=at,
+        facts=read_signing_facts(partial(read_value, transaction), transaction, f"{product}@{version}"),
     )
     return ParseDict(fields(record), wire.ReleaseRecord(), ignore_unknown_fields=True)
 
@@ -369,6 +372,7 @@ class CoordinatorServicer:
         return wire.GetReleaseKeyStatusResponse(
             policy_receipts=map(write_envelope, status.receipts),
             certificate_signatures=status.certificates,
+            unsigned_releases=status.unsigned,
             awaited_holders=[
                 wire.AwaitedHolder(subject=subject, name=holder.name, reason=holder.reason)
                 for subject, holders in status.waiting.items()

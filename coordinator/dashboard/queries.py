@@ -3,27 +3,23 @@
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
-from datetime import datetime, timedelta
+from datetime import datetime
 from itertools import chain, islice
 from typing import Final, TypeAlias
 
 from coordinator.dashboard.periods import Days
+from coordinator.publishing.signing_facts import find_unsigned_releases, read_signing_facts
 from coordinator.services.context import ServiceContext
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import ceremonies_of, request_in
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
-from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.replay.vetoes import vetoes_among
-from quorumseal.statements.policy_settings import products_of
 
 MAX_RELEASES: Final = 300
 """The maximum number of releases that one query returns."""
-_BREAK_GLASS_LOOKBACK: Final = timedelta(days=92)
-_MAX_DELIVERABLE: Final = 20
-"""How many of each product's newest releases are checked for a delivery that waits for ``publish``."""
-_MAX_BREAK_GLASS: Final = 20
 
 _Name: TypeAlias = tuple[str, str]
 
@@ -35,34 +31,22 @@ class LogSnapshot:
         self, context: ServiceContext, state: LogState, history: LogHistory, *, at: datetime
     ) -> None:
         self.context, self.state, self.history, self.at = context, state, history, at
-        self._products = sorted(products_of(state.policy))
 
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""
         for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
             if ceremonies := ceremonies_of(self.history, product, version):
                 attachments = self.context.attachments(digests_to_read(ceremonies, self.history))
-                yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
+                facts = read_signing_facts(self.context.get_value, self.history, f"{product}@{version}")
+                yield make_record(ceremonies, self.state, self.history, attachments, at=self.at, facts=facts)
 
     def waiting(self) -> Iterator[ReleaseRecord]:
-        """Yield the releases that may be waiting for a decision, a witness, a report, or ``publish``."""
-        emergencies = (
-            stored.entry.ceremony or ""
-            for product in self._products
-            for stored in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
-            if self.at - stored.entry.at < _BREAK_GLASS_LOOKBACK
-        )
-        deliverable = (
-            stored.entry.ceremony or ""
-            for product in self._products
-            if published_targets(self.state.settings, product)
-            for stored in self.history.find(index_keys.released(product), newest=_MAX_DELIVERABLE)
-            if self.at - stored.entry.at < MAX_REQUEST_AGE
-        )
-        unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
-        open_requests = (ceremony.request for ceremony in self.state.open_ceremonies.values())
-        requested = ((request.product, request.version) for request in open_requests)
-        return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed, *deliverable))))
+        """Yield the releases for which anyone may have a duty."""
+        names = find_unfinished_versions(self.state, self.history, at=self.at)
+        for release in islice(find_unsigned_releases(self.context.get_value, self.history), MAX_RELEASES):
+            product, _, version = release.partition("@")
+            names.append((product, version))
+        return self.records(names)
 
     def first_time(self) -> datetime:
         """Return when the log was created."""

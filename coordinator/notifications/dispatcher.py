@@ -24,6 +24,7 @@ from coordinator.publishing.release_scans import (
     read_page,
     scans_since,
 )
+from coordinator.publishing.signing_facts import read_signing_facts
 from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.channels.notification import Message, Notification, SendError, members, without_agent
@@ -209,6 +210,7 @@ class ChannelDispatcher:
                 history,
                 self._context.attachments(digests_to_read(ceremonies, history)),
                 at=now,
+                facts=read_signing_facts(self._context.get_value, history, release),
             )
             events = ReleaseEvents(record, ceremonies, state, history)
             notifications = list(events.draw())

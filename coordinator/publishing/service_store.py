@@ -26,7 +26,7 @@ class ServiceStore:
     def get_value(self, service: str, name: str) -> bytes | None:
         """Return a value that a service has stored, or None if there is none."""
         with self._writer.storage.reading() as transaction:
-            return _read_value(transaction, service, name)
+            return read_value(transaction, service, name)
 
     def put_value(self, service: str, name: str, data: bytes | None) -> None:
         """Store a value for a service, or delete it if ``data`` is None. Block until that is durable."""
@@ -50,13 +50,14 @@ class ServiceStore:
     def read_raw_signatures(self, ceremony: CeremonyState) -> bytes:
         """Return a release's raw signatures, except leftovers from an earlier request for its version."""
         with self._writer.storage.reading() as transaction:
-            export = find_export(partial(_read_value, transaction), ceremony.release)
+            export = find_export(partial(read_value, transaction), ceremony.release)
             if export is not None and export.request != ceremony.request.digest:
                 return b""
             return transaction.kv_get(_kind(ceremony.release), RAW_SIGNATURES) or b""
 
 
-def _read_value(transaction: Transaction, service: str, name: str) -> bytes | None:
+def read_value(transaction: Transaction, service: str, name: str) -> bytes | None:
+    """Return a value that a service has stored, or None if there is none."""
     return transaction.kv_get(f"service {service}", name)
 
 

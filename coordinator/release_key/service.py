@@ -8,9 +8,11 @@ missing, the coordinator therefore reports an error instead of silently publishi
 import threading
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import Final
 
 from coordinator.api.service_calls import ReleaseKeyCalls
+from coordinator.publishing.signing_facts import find_unsigned_releases, read_signing_facts
 from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.release_key.exporter import make_files
 from coordinator.release_key.policy_updates import PolicySender
@@ -69,10 +71,19 @@ def _wait_for_release_key(context: ServiceContext, stop: threading.Event) -> boo
 
 def _find_status(context: ServiceContext, sender: PolicySender, release: str) -> ReleaseKeyStatus:
     """Answer ``GetReleaseKeyStatus`` about one release, or about every signature that is waiting."""
-    with context.log() as (state, _):
+    with context.log() as (state, history):
         keys = [key.key for key in threshold_keys_of(state.policy).values()]
+        if release:
+            facts = read_signing_facts(context.get_value, history, release)
+            unsigned = [release] if facts.lacks_signature else []
+        else:
+            unsigned = list(
+                islice(find_unsigned_releases(context.get_value, history), MAX_WAITING_SIGNATURES)
+            )
+
     return ReleaseKeyStatus(
         receipts=sender.receipts,
         certificates={key: signature for key in keys if (signature := context.get_value(CERTIFICATES, key))},
         waiting=dict([*context.find_waiting(release).items()][:MAX_WAITING_SIGNATURES]),
+        unsigned=tuple(unsigned),
     )

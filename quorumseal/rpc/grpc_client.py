@@ -191,10 +191,12 @@ class GrpcTransport:
                 subject = (check_release_name if "@" in holder.subject else check_name)(holder.subject)
                 awaited = AwaitedHolder(name=check_name(holder.name), reason=HolderReason.read(holder.reason))
                 waiting.setdefault(subject, []).append(awaited)
+            unsigned = at_most(MAX_WAITING_SIGNATURES, answer.unsigned_releases)
             return ReleaseKeyStatus(
                 receipts=tuple(map(read_envelope, at_most(MAX_RECEIPTS, answer.policy_receipts))),
                 certificates=answer.certificate_signatures,
                 waiting=waiting,
+                unsigned=tuple(map(check_release_name, unsigned)),
             )
 
     def close(self) -> None:

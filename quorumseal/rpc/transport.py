@@ -116,6 +116,8 @@ class ReleaseKeyStatus(Frozen):
     """The signature of each threshold key's OpenPGP certificate, by the key's ID."""
     waiting: Mapping[str, Sequence[AwaitedHolder]]
     """The awaited holders of each signature, by ``PRODUCT@VERSION``, or by product for a certificate."""
+    unsigned: tuple[str, ...] = ()
+    """Each ``PRODUCT@VERSION`` that lacks its signature, unless it is older than its release key."""
 
 
 class ArtifactChunk(Frozen):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives ``quorumseal.record.duties`` what this agent knows apart from the log, and collects the results."""
+"""Collects the duties that follow from the log, and from what this agent knows apart from it."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -9,6 +9,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.unfinished import find_unfinished_versions
+from quorumseal.replay.ceremony_state import ceremonies_in_any_case
 from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
@@ -22,7 +23,16 @@ class Duty(NamedTuple):
 
 def read_unfinished(agent: Agent) -> list[ReleaseRecord]:
     """Return the record of every version for which anyone may have a duty."""
-    return agent.records(find_unfinished_versions(agent.state, agent.history, at=now()))
+    report = agent.signing_report()
+    opposed = {stop.release for stop in agent.lost_objections() if stop.release}
+
+    versions = find_unfinished_versions(agent.state, agent.history, at=now())
+    for release in sorted(opposed.union(report.unsigned, report.waiting)):
+        product, _, version = release.partition("@")
+        if version:  # A name without a version stands for a new key's certificate.
+            ceremonies = ceremonies_in_any_case(agent.history, product, version)
+            versions += [(product, ceremony.request.version) for ceremony in ceremonies]
+    return agent.records(dict.fromkeys(versions))
 
 
 def duties_of(name: str, records: Iterable[ReleaseRecord]) -> list[Duty]:

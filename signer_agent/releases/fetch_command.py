@@ -127,6 +127,7 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
         directory, {STATUS_NAME: published.status, bundle_name(ceremony): published.bundle}
     )
     signatures = write_signature_files(directory, ceremony.release, published.signature_files)
+    _remember_ratified_bundle(context, ceremony)
     record = context.record(release)
     has_files, command = _verify_command(context, ceremony, directory, bundle, status)
     is_unsigned = published.signing_delay is not None
@@ -165,6 +166,16 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
     screen.line()
     purpose = "To verify the release as a user would"
     screen.command(f"{purpose}:" if has_files else f"{purpose}, add the release files and run:", command)
+
+
+def _remember_ratified_bundle(context: CommandContext, fetched: CeremonyState) -> None:
+    """End the user's duty to replace an emergency's bundle."""
+    approvals = approved_releases(context.agent.history, ReleaseId.of(fetched.request))
+    was_emergency = any(approval.request.action is Action.BREAK_GLASS for approval in approvals)
+    if was_emergency and fetched.request.action is Action.RELEASE:
+        directory = context.agent.home.fetched_directory
+        directory.mkdir(exist_ok=True)
+        replace_file(str(directory / fetched.request.digest.removeprefix("sha256:")), b"")
 
 
 def _find_valid_release(context: CommandContext, release: ReleaseId) -> CeremonyState:

@@ -189,6 +189,16 @@ def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
     return None
 
 
+def list_lost_objections(home: AgentHome, history: LogHistory) -> list[OwnStop]:
+    """Return the vetoes, rejections, and cancellations that the owner sent, and that the log lacks."""
+    lost = []
+    for digest, stop in read_stops(home):
+        is_objection = stop.kind not in (StopKind.REQUEST, StopKind.POLICY)
+        if is_objection and not history.find(index_keys.statement(digest)):
+            lost.append(stop)
+    return lost
+
+
 def find_lost_objection(home: AgentHome, request: Request, history: LogHistory) -> Path | None:
     """Return the file of an objection to a request's version that the owner sent, and that the log lacks."""
     for digest, stop in read_stops(home):

@@ -400,7 +400,7 @@ class GetReleaseKeyStatusRequest(_message.Message):
 
     RELEASE_FIELD_NUMBER: _builtins.int
     release: _builtins.str
-    """The release whose awaited holders to return, as "PRODUCT@VERSION". If it is empty, the result covers up to
+    """The release to report on, as "PRODUCT@VERSION". If it is empty, the result covers up to
     100 signatures, but no release that holders refuse more than 7 days after its approval.
     """
     def __init__(
@@ -445,6 +445,7 @@ class GetReleaseKeyStatusResponse(_message.Message):
     POLICY_RECEIPTS_FIELD_NUMBER: _builtins.int
     CERTIFICATE_SIGNATURES_FIELD_NUMBER: _builtins.int
     AWAITED_HOLDERS_FIELD_NUMBER: _builtins.int
+    UNSIGNED_RELEASES_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def policy_receipts(self) -> _containers.RepeatedCompositeFieldContainer[Global___Envelope]:
         """The receipts with which signing hosts prove that they have the active policy."""
@@ -457,16 +458,23 @@ class GetReleaseKeyStatusResponse(_message.Message):
     def awaited_holders(self) -> _containers.RepeatedCompositeFieldContainer[Global___AwaitedHolder]:
         """The holders that signatures are waiting for."""
 
+    @_builtins.property
+    def unsigned_releases(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The releases that still lack their signature, as "PRODUCT@VERSION", for example because the release key
+        refuses their approvals after a policy change. Releases that are older than their key are omitted.
+        """
+
     def __init__(
         self,
         *,
         policy_receipts: _abc.Iterable[Global___Envelope] | None = ...,
         certificate_signatures: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
         awaited_holders: _abc.Iterable[Global___AwaitedHolder] | None = ...,
+        unsigned_releases: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["awaited_holders", b"awaited_holders", "certificate_signatures", b"certificate_signatures", "policy_receipts", b"policy_receipts"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["awaited_holders", b"awaited_holders", "certificate_signatures", b"certificate_signatures", "policy_receipts", b"policy_receipts", "unsigned_releases", b"unsigned_releases"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1763,15 +1771,27 @@ class ReleaseRecord(_message.Message):
         SIGNERS_FIELD_NUMBER: _builtins.int
         ACTION_FIELD_NUMBER: _builtins.int
         REQUEST_FIELD_NUMBER: _builtins.int
+        IS_OPTIONAL_FIELD_NUMBER: _builtins.int
+        NEEDS_FILES_FIELD_NUMBER: _builtins.int
+        OPTIONS_FIELD_NUMBER: _builtins.int
         action: _builtins.str
-        """One of "report", "ratify", "publish", "request-again", "resume", "rerun-job", "witness", "veto", "decide",
-        or "renew".
+        """From least to most urgent, one of "wait", "report", "replace-bundle", "attend-holder", "publish",
+        "request-again", "repeat", "rerun-job", "ratify", "cannot-finish", "witness", "veto", "decide",
+        "escalate-again", "revoke", or "hold".
         """
         request: _builtins.str
         """The digest of the request that the action applies to."""
+        is_optional: _builtins.bool
+        """Whether this is only a possibility, such as repeating an expired request, and nobody owes it."""
+        needs_files: _builtins.bool
+        """Whether the signer has to bring their own build."""
         @_builtins.property
         def signers(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
             """The people who are able to take the action."""
+
+        @_builtins.property
+        def options(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+            """The command-line options without which the command would be refused, or would achieve less."""
 
         def __init__(
             self,
@@ -1779,10 +1799,13 @@ class ReleaseRecord(_message.Message):
             signers: _abc.Iterable[_builtins.str] | None = ...,
             action: _builtins.str = ...,
             request: _builtins.str | None = ...,
+            is_optional: _builtins.bool = ...,
+            needs_files: _builtins.bool = ...,
+            options: _abc.Iterable[_builtins.str] | None = ...,
         ) -> None: ...
         _HasFieldArgType: _TypeAlias = _typing.Literal["_request", b"_request", "request", b"request"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["_request", b"_request", "action", b"action", "request", b"request", "signers", b"signers"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_request", b"_request", "action", b"action", "is_optional", b"is_optional", "needs_files", b"needs_files", "options", b"options", "request", b"request", "signers", b"signers"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         _WhichOneofReturnType__request: _TypeAlias = _typing.Literal["request"]  # noqa: Y015
         _WhichOneofArgType__request: _TypeAlias = _typing.Literal["_request", b"_request"]  # noqa: Y015
