@@ -68,4 +68,5 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy, *, for_de
         raise UserFacingError("release_key.not_allowed", reason, "Create a real organization.", cause="demo")
     if not count(ceremony, newest).is_approved:
         reason = f"The approvers of {release} do not form a quorum under the active policy"
-        raise UserFacingError(OUTDATED, reason, "Release the same files again as a new version.")
+        next_step = "Request the same version with the same files again, and have it approved."
+        raise UserFacingError(OUTDATED, reason, next_step)

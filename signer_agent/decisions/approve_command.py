@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal approve``, which reviews a request and signs an approval."""
 
-import os
 from argparse import ArgumentParser
 from typing import Final
 
@@ -9,9 +8,11 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.replay.ceremony_state import CeremonyState
-from quorumseal.terminal.formatting import names_text
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from signer_agent.releases.command_context import CommandContext, open_context
+from signer_agent.releases.duties import Duty, duties_of, read_unfinished
+from signer_agent.releases.duty_queue import build_queue, run_queue
 from signer_agent.releases.last_reviewed import check_is_last_reviewed
 from signer_agent.releases.release_argument import (
     ReleaseId,
@@ -20,6 +21,7 @@ from signer_agent.releases.release_argument import (
     describe_request,
     parse_release,
     request_option,
+    select_only_group,
 )
 from signer_agent.review.approval import ApprovalOptions, ConsentOptions, add_consent_options, approved_roles
 from signer_agent.review.approving import approve, choose_next
@@ -37,15 +39,12 @@ specify must be the whole release.
   quorumseal approve
   quorumseal approve widget@1.0 widget.tar.gz
 
-Without a release, this reviews the one that is waiting for you. If the release
-is an emergency, one confirmation signs both the emergency approval and your
-regular one. With --yes, it signs one approval, and approves an emergency only
-if --request names it.
+Without a release, this goes through the releases that are waiting for you, most
+urgent first. Each has its own review and confirmation, and canceling skips it.
 
-To renew your approvals after a policy change, or to reapprove releases that
-became invalid because a key was revoked:
-
-  quorumseal approve --reapprove"""
+If a release is an emergency, one confirmation signs both the emergency approval
+and your regular one. With --yes, the command signs one approval, and approves
+an emergency only if --request names it."""
 
 
 class Options(AgentOptions, ConsentOptions, RequestIdOption):
@@ -53,39 +52,47 @@ class Options(AgentOptions, ConsentOptions, RequestIdOption):
 
     release: str | None
     files: list[str]
-    reapprove: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("release", nargs="?", metavar="RELEASE", help="the release, as PRODUCT@VERSION")
     add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
-    add("--reapprove", action="store_true", help="approve all resumed requests and invalidated releases")
     add_request_option(parser)
     add_consent_options(parser, reason_help="why you accept the warnings, or another comment")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
-    arguments = [*filter(None, [options.release]), *options.files]
-    # With --yes, a reason would accept the critical findings of releases that the signer has not even named.
-    if options.reapprove and (options.request or options.reason or not all(map(os.path.isdir, arguments))):
-        reason = (
-            "--reapprove covers many requests, so it accepts directories, but no file, --request, or --reason"
-        )
-        raise UserFacingError("usage.arguments", reason, "Omit it, or approve one release at a time.")
-    release = parse_release(arguments.pop(0)) if arguments and not options.reapprove else None
-    if release is None and not options.reapprove and (options.yes or options.request):
-        reason = "--yes and --request need a release, so that a script cannot approve whatever is waiting"
-        raise UserFacingError("usage.arguments", reason, "Give the release, such as widget@1.0.")
-    sources = ArtifactSources(paths=tuple(arguments), is_exclusive=bool(options.yes and arguments))
-    with open_context(options) as context:
-        if options.reapprove:
-            from signer_agent.requests.reapproval import approve_again
+    if options.release is None:
+        _check_queue_options(options)
+        with open_context(options) as context:
+            return _approve_waiting(context, ApprovalOptions.of(options))
 
-            return approve_again(context, sources, ApprovalOptions.of(options))
-        group = _choose(context, release or _find_waiting_release(context), options)
-        return approve(context, group, sources, ApprovalOptions.of(options))
+    release = parse_release(options.release)
+    sources = ArtifactSources(paths=tuple(options.files), is_exclusive=bool(options.yes and options.files))
+    with open_context(options) as context:
+        return approve(context, _choose(context, release, options), sources, ApprovalOptions.of(options))
+
+
+def _check_queue_options(options: Options) -> None:
+    """Keep a script from approving whatever waits, and one reason from accepting every critical finding."""
+    if options.yes or options.json or options.request or options.reason:
+        reason = "--yes, --json, --request, and --reason need a release, because they apply to one approval"
+        raise UserFacingError("usage.arguments", reason, "Give the release, such as widget@1.0.")
+
+
+def _approve_waiting(context: CommandContext, choices: ApprovalOptions) -> int:
+    """Go through the release requests that wait for the signer now, and ignore any that arrive later."""
+    queue = build_queue(_find_waiting_releases(context))
+    groups_at_start = {release: context.open_groups(release) for release in queue}
+
+    def approve_one(release: ReleaseId) -> int:
+        current = {ceremony.request.digest: ceremony for ceremony in context.ceremonies(release)}
+        group = [current[ceremony.request.digest] for ceremony in select_only_group(groups_at_start[release])]
+        return approve(context, group, ArtifactSources(), choices)
+
+    return run_queue(context, queue, approve_one)
 
 
 def _choose(context: CommandContext, release: ReleaseId, options: Options) -> list[CeremonyState]:
@@ -116,20 +123,26 @@ def _stop_error(context: CommandContext, stop: Request, *, is_named: bool = Fals
     return UserFacingError("usage.arguments", reason, "To support it, run:", cause="request", command=command)
 
 
-def _find_waiting_release(context: CommandContext) -> ReleaseId:
-    """Return the only release that waits for the signer's approval, or raise an error that lists them."""
-    awaited = [
-        own.request for own in context.agent.state.open_ceremonies.values() if is_awaited(context, own)
-    ]
-    releases = [*dict.fromkeys(ReleaseId.of(request) for request in awaited if request.action.releases)]
-    releases.sort(key=lambda release: not context.record(release).verdict.break_glass)
-    if len(releases) == 1:
-        return releases[0]
-    if awaited and not releases:
-        raise _stop_error(context, awaited[0])
-    if not releases:
-        reason, command = "No release is waiting for your approval", context.command("list")
-        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
-    reason = f"{len(releases)} releases are waiting for you: {names_text(own.argument for own in releases)}"
-    command = context.command(f"approve {releases[0].argument}")
-    raise UserFacingError("usage.arguments", reason, "To start with the most urgent, run:", command=command)
+def _find_waiting_releases(context: CommandContext) -> list[Duty]:
+    """Return the signer's duties to approve a release, or raise an error if there are none."""
+    agent = context.agent
+    releases = []
+    stops = []
+    for duty in duties_of(context.name, read_unfinished(agent)):
+        if duty.step.action is not PendingAction.DECIDE:
+            continue
+
+        request = load_ceremony(agent.history, duty.step.request or "").request
+        if request.action.releases:
+            releases.append(duty)
+        else:
+            stops.append(request)
+
+    if releases:
+        return releases
+    if stops:
+        raise _stop_error(context, stops[0])
+
+    reason = "No release is waiting for your approval"
+    command = context.command("list")
+    raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)

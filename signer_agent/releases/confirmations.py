@@ -26,6 +26,7 @@ from quorumseal.replay.vetoes import is_cancellation, is_veto, read_veto
 from quorumseal.rules.break_glass import has_expired
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.target_checks import has_new_target
+from quorumseal.rules.version_conflicts import is_outdated_for_release_key
 from quorumseal.statements.policy_settings import agent_keys_of, publishers_of, settings_of, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
@@ -269,14 +270,16 @@ def _opposed_releases(agent: Agent, stop: StoredEntry) -> list[CeremonyState]:
     is_own = rejection.signer == agent.settings.name or find_own_stop(agent.home, rejection.digest)
     if not is_own:
         return []
-    return [release for release in releases if not _only_adds_target(stopped, release)]
+    return [release for release in releases if not _only_supplements(stopped, release)]
 
 
-def _only_adds_target(repeat: CeremonyState, release: CeremonyState) -> bool:
-    """Return whether a request repeats a regular release for a new target, and so is not its twin."""
+def _only_supplements(repeat: CeremonyState, release: CeremonyState) -> bool:
+    """Return whether a request repeats a regular release for a target or a signature, and is not its twin."""
     is_later = repeat.chain[0].position > release.chain[-1].position
     is_regular = release.request.action is Action.RELEASE
-    return is_later and is_regular and has_new_target(release, settings_of(repeat.policy))
+    adds_target = has_new_target(release, settings_of(repeat.policy))
+    adds_signature = is_outdated_for_release_key(release, repeat.policy)
+    return is_later and is_regular and (adds_target or adds_signature)
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

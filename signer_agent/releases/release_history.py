@@ -14,7 +14,6 @@ from quorumseal.replay.ceremony_state import (
     find_ceremonies,
     load_ceremony,
 )
-from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.replay.vetoes import late_vetoes, lists_vetoes, omitted_vetoes, read_veto
 from quorumseal.rules.release_validity import Validity, validity_of
@@ -90,31 +89,6 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
             if condition not in (Validity.REVOKED, Validity.LAPSED):
                 sharing[other.version] = shared
     return sharing
-
-
-def find_invalidated(agent: Agent, release: ReleaseId) -> CeremonyState | None:
-    """Return a version's latest release if that release is invalid because it depends on a revoked key."""
-    last = approved_releases(agent.history, release)[-1:]
-    if last and late_vetoes(last[0].request, agent.history, agent.state.policy):
-        return None  # Nobody should be asked to approve vetoed files again.
-
-    is_release = bool(last) and last[0].request.action is Action.RELEASE
-    return last[0] if is_release and _validity_of(agent, last[0]) is Validity.REVOKED_KEY else None
-
-
-def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
-    """Return every release that is invalid because it depends on a revoked key."""
-    history, state, commits = agent.history, agent.state, list[StoredEntry]()
-    listed = listed_keys(state.policy, state.root)
-    for key in state.policy.revoked_keys:
-        # A key affects only the releases after its last trusted commit entry, and before a policy dropped it.
-        good = history.find(index_keys.head(key.good_until), newest=1)
-        dropped = () if key.id in listed else history.find(index_keys.listing(key.id), newest=1)
-        after, before = good[0].position if good else -1, dropped[0].position if dropped else None
-        commits += find_backward(history, index_keys.COMMITS, after=after, before=before)
-    requests = (approved_request(history, stored) for stored in _with_progress(commits))
-    invalidated = {release: find_invalidated(agent, release) for release in map(ReleaseId.of, requests)}
-    return [ceremony for ceremony in invalidated.values() if ceremony is not None]
 
 
 def _validity_of(agent: Agent, ceremony: CeremonyState) -> Validity:

@@ -186,7 +186,7 @@ class Outbox:
         if any(ceremony.ending is None for ceremony in opposed):
             return "a request for it is open"
         if opposed and ceremonies[-1].is_interrupted and at < ceremonies[-1].deadline:
-            return "the request can be resumed"
+            return "the request can be repeated"
         return None
 
     def _is_given_up(self, statement: Statement) -> bool:

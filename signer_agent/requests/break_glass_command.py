@@ -126,7 +126,7 @@ def _break_glass(context: CommandContext, options: Options) -> int | None:
         group, files = select_only_group(matching) if matching else [], own_files
     else:
         group, files = select_only_group(groups), None
-        params = build_params(context, options, Action.BREAK_GLASS, group[0].request.artifacts)
+        params = build_params(options, Action.BREAK_GLASS, group[0].request.artifacts)
         if options.yes and options.request is None and group[0].request.signer != context.name:
             raise context.unnamed_error(group[0], "take over the files of someone else's request")
     if emergency := choose_emergency(context, group):
@@ -203,7 +203,7 @@ def _escalate(
     note_files(context, draft.request, is_read=not options.yes)
     draw_consequences(context, draft.request, regular_review)
     if obstacle:
-        follow_up = f'Someone must later run "quorumseal request {params.release.argument}"'
+        follow_up = 'Afterward, "quorumseal list" says who must request the ratification'
         context.screen.say(
             Severity.WARNING, f"A regular request is not possible now. {obstacle}. {follow_up}."
         )

@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.artifacts.local_copies import find_artifacts
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
-from quorumseal.errors import UserFacingError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
@@ -18,8 +18,9 @@ from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
+from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
 from signer_agent.releases.release_history import approved_releases
+from signer_agent.requests.reuse import choose_reused_request
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\
@@ -68,8 +69,8 @@ def run(options: Options) -> int:
             command = context.command(f"show {release.argument}")
             next_step = "Nothing was signed. To see the release's status, run:"
             if any(delivery.reason is DeliveryReason.NEW_TARGET for delivery in deliveries):
-                command = context.command(f"request {release.argument}")
-                next_step = "Nothing was signed. To have it approved for every target, run:"
+                command = _request_command(context, release)
+                next_step = "Nothing was signed. To have it approved for every target, a requester can run:"
             raise UserFacingError(
                 "delivery.not_possible", reason, next_step, cause="stopped", command=command
             )
@@ -84,6 +85,15 @@ def run(options: Options) -> int:
             )
         sign_and_send(agent, draft)
         return context.finish(release, f"You asked the publisher to deliver {release}.")
+
+
+def _request_command(context: CommandContext, release: ReleaseId) -> str:
+    """Return the command that requests a release again. Only the author of its files can omit them."""
+    try:
+        choose_reused_request(context.agent, release)
+    except QuorumsealError:
+        return context.command(f"request {release.argument} FILE")
+    return context.command(f"request {release.argument}")
 
 
 def _can_proceed(delivery: Delivery) -> bool:

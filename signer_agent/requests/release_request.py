@@ -170,15 +170,18 @@ def gather_release(
     if options.has_files:
         files, artifacts = collect_artifacts(options)
         uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
-        return replace(build_params(context, options, action, artifacts), uploads=uploads), files
-    reused = choose_reused_request(context.agent, release)
-    params = build_params(context, options, action, reused.request.artifacts)
-    files = gather_files(reused.request, ArtifactSources(), context.agent)
-    return with_details_of(reused, params, context.agent), files
+        params = replace(build_params(options, action, artifacts), uploads=uploads)
+    else:
+        reused = choose_reused_request(context.agent, release)
+        files = gather_files(reused.request, ArtifactSources(), context.agent)
+        params = build_params(options, action, reused.request.artifacts)
+        params = with_details_of(reused, params, context.agent)
+
+    return replace(params, ticket=params.ticket or _find_approved_ticket(context, release)), files
 
 
 def build_params(
-    context: CommandContext, options: ReleaseRequestOptions, action: Action, artifacts: tuple[Subject, ...]
+    options: ReleaseRequestOptions, action: Action, artifacts: tuple[Subject, ...]
 ) -> RequestParams:
     """Return the request for these artifacts that the command line describes."""
     release = options.release or parse_release("")
@@ -188,14 +191,14 @@ def build_params(
         artifacts=artifacts,
         deadline=options.deadline,
         reason=options.reason,
-        ticket=options.ticket or _find_approved_ticket(context, release),
+        ticket=options.ticket,
         evidence=gather_evidence(options.evidence),
         waivers=frozenset(options.waive),
     )
 
 
 def _find_approved_ticket(context: CommandContext, release: ReleaseId) -> str | None:
-    """Return the ticket of the version's last approved release, which a ratification or reapproval keeps."""
+    """Return the ticket of the version's last approved release, which a later request for it keeps."""
     approved = approved_releases(context.agent.history, release)
     return find_ticket(approved[-1].request) if approved else None
 

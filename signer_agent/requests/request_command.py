@@ -1,20 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal request``, which has three modes.
 
-By default, a signer requests one release. With ``--reapprove``, a signer repeats earlier requests. With
+By default, a signer requests one release. Without a release, they repeat their unfinished requests. With
 ``--as-job``, a CI job requests a release. The last two modes list the arguments that they accept, and
 refuse all others, so that a new option is never silently ignored.
 """
 
 from argparse import ArgumentParser
+from copy import copy
 from typing import Final
 
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
-from signer_agent.releases.command_context import open_context
-from signer_agent.releases.release_argument import add_release_argument
+from quorumseal.record.next_steps import PendingAction
+from signer_agent.releases.command_context import CommandContext, open_context
+from signer_agent.releases.duties import Duty, duties_of, read_unfinished
+from signer_agent.releases.duty_queue import build_queue, run_queue
+from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.requests.release_request import ReleaseRequestOptions, add_release_options, request_release
+from signer_agent.requests.reuse import choose_reused_request
 from signer_agent.requests.submission import add_request_options
+from signer_agent.review.log_findings import OTHER_REQUEST
 
 ABOUT: Final = """\
 Request approval for a release, and upload its files to the coordinator. If the
@@ -24,18 +30,20 @@ also signs your approval. To resume an upload, run the same command again.
   quorumseal request widget@1.0 widget.tar.gz
   quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
 
-Omit the files to repeat a request that has expired or that a policy change
-interrupted, or a release that became invalid because a key was revoked:
+Omit the files to repeat your own request, with its reason, ticket, evidence,
+waivers, and lifts. Do this if it has expired, if a policy change interrupted
+it, or if its release needs new approvals. Others must list their own files.
 
   quorumseal request widget@1.0
 
-To do that for all of your interrupted requests and all invalid releases:
+Omit the release too, to go through all the requests that you need to repeat:
 
-  quorumseal request --reapprove"""
-_EVERY_MODE: Final = {"json", "typed", "home", "yes", "no_approve", "no_upload"}
-"""The options that every mode accepts. They are harmless if a mode never prompts, approves, or uploads."""
-_REAPPROVAL: Final = {"reapprove", "deadline", "reason", "role", "source", "out"}
-_JOB: Final = {"as_job", "print_audience", "release", "files", "image", "evidence", "ticket"}
+  quorumseal request"""
+_EVERY_MODE: Final = {"typed", "home", "no_approve", "no_upload"}
+"""The options that every mode accepts. They are harmless if a mode never approves or uploads."""
+_QUEUE: Final = {"deadline", "role", "check", "accept_warnings", "source", "out"}
+_JOB: Final = {"as_job", "print_audience", "release", "files", "image", "evidence", "ticket", "json", "yes"}
+_REPEATING: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
 
 
 class Options(ReleaseRequestOptions):
@@ -43,19 +51,17 @@ class Options(ReleaseRequestOptions):
 
     lift: bool
     person: str | None
-    reapprove: bool
     as_job: str | None
     print_audience: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Declare the arguments of a signer's new request, and the options that select the other two modes."""
+    """Declare the arguments of a signer's new request, and the options for a CI job."""
     add_release_argument(parser, optional=True)
     add_release_options(parser)
     add = parser.add_argument
     add("--lift", action="store_true", help="lift the revocations and holds that apply to this release")
     add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine signer, act for NAME")
-    add("--reapprove", action="store_true", help="repeat all interrupted requests and invalidated releases")
     about = "in CI, send the request to ADDRESS with the job's OIDC token. A job can add only --evidence, "
     about += "--ticket, or --no-upload, so it always gets the policy's deadline"
     add("--as-job", metavar="ADDRESS", help=about)
@@ -67,8 +73,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     if options.as_job is not None or options.print_audience:
         return _request_as_job(options)
-    if options.reapprove:
-        return _request_reapproval(options)
+    if options.release is None:
+        return _repeat_unfinished(options)
     with open_context(options) as context:
         return request_release(context, options, lift=options.lift, person=options.person)
 
@@ -78,14 +84,37 @@ def _has_other_options(options: Options, accepted: set[str]) -> bool:
     return any(value for name, value in vars(options).items() if name not in accepted | _EVERY_MODE)
 
 
-def _request_reapproval(options: Options) -> int:
-    if _has_other_options(options, _REAPPROVAL):
-        reason = "--reapprove repeats each request unchanged, so it does not accept details of a release"
-        raise UserFacingError("usage.arguments", reason, "Omit the release and the options that describe it.")
-    from signer_agent.requests.reapproval import request_again
+def _repeat_unfinished(options: Options) -> int:
+    if _has_other_options(options, _QUEUE):
+        reason = "--yes, --json, and the options that describe one request need a release"
+        raise UserFacingError("usage.arguments", reason, "Give the release, such as widget@1.0.")
 
     with open_context(options) as context:
-        return request_again(context, options)
+        duties = duties_of(context.name, read_unfinished(context.agent))
+        queue = build_queue(
+            duty for duty in duties if duty.step.action in _REPEATING and not duty.step.needs_files
+        )
+        if not queue:
+            reason = "You have no request to repeat"
+            next_step = "For a new request, give the release and its files. To see what is left to do, run:"
+            raise UserFacingError("release.unknown", reason, next_step, command=context.command("list"))
+
+        return run_queue(context, queue, lambda release: _repeat(context, release, queue[release], options))
+
+
+def _repeat(context: CommandContext, release: ReleaseId, duty: Duty, options: Options) -> int:
+    """Run the command that a duty names, unless it would repeat a request that is newer than the duty."""
+    known = {request.digest for request in duty.record.requests}
+    if choose_reused_request(context.agent, release).request.digest not in known:
+        reason = f"A new request for {release} was made in your name after this command started"
+        command = context.command(f"show {release.argument}")
+        raise UserFacingError("review.other", reason, "To see what happened, run:", command=command)
+
+    named = copy(options)
+    named.release = release
+    if f"--accept-warnings {OTHER_REQUEST}" in duty.step.options:
+        named.accept_warnings = [*options.accept_warnings, OTHER_REQUEST]
+    return request_release(context, named)
 
 
 def _request_as_job(options: Options) -> int:

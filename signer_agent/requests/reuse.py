@@ -10,14 +10,15 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.repetition import choose_repeated
-from quorumseal.statements.notes import require_readable
+from quorumseal.statements.notes import find_ticket, require_readable
 from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.replica.own_stops import find_lost_objection
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.review.evidence import read_evidence
-from signer_agent.review.review import check_job_token
+from signer_agent.review.review import check_token_as_logged
 
 
 def choose_reused_request(agent: Agent, release: ReleaseId) -> CeremonyState:
@@ -35,49 +36,73 @@ def choose_reused_request(agent: Agent, release: ReleaseId) -> CeremonyState:
     if find_lost_objection(agent.home, reused.request, agent.history):
         raise QuorumsealError("request.not_repeatable", cause="objection", release=release.argument)
 
-    if obstacle := _find_unproved_job(agent, reused):
-        reason = f"The earlier files of {release} cannot be reused, because {obstacle}"
-        next_step = "Rerun the CI job, or list your own copies of the files after the release."
-        raise UserFacingError("request.not_repeatable", reason, next_step, cause="job")
+    if reused.request.signer != agent.settings.name:
+        _check_job_is_proved(agent, reused)
     return reused
 
 
 def with_details_of(reused: CeremonyState, params: RequestParams, agent: Agent) -> RequestParams:
     """Keep whatever the signer had said in their earlier request, unless the command line replaces it."""
     request = reused.request
-    params = replace(params, origin=describe_origin(reused))
+    origin = f"The request by {describe_requester(request)} on {time_text(reused.chain[0].entry.at)}"
+    params = replace(params, origin=origin)
     if request.signer != agent.settings.name:
         return params  # The coordinator wrote the details of a job's request.
 
-    notes = require_readable(reused.notes)
-    attached = agent.attachments([notes.reason] if notes.reason else [])
-    reason = next((attachment.content.decode(errors="replace") for attachment in attached.values()), None)
+    # Administrators can list a key of their own under any name.
+    if reused.ceremony.request_key != agent.listed_key():
+        agent.warn(f"Another key signed your request for {params.release}. Repeat it only if you made it.")
+
     return replace(
         params,
-        reason=params.reason or reason,
-        ticket=params.ticket or notes.ticket,
-        evidence=params.evidence or read_evidence(agent, reused),
+        reason=params.reason or _read_earlier_reason(agent, reused),
+        ticket=params.ticket or find_ticket(request),
+        evidence=params.evidence or _read_earlier_evidence(agent, reused),
         waivers=params.waivers or request.waivers,
         kept_lifts=request.lifts if params.action is Action.RELEASE else frozenset(),
     )
 
 
-def describe_origin(reused: CeremonyState) -> str:
-    """Say whose files a new request takes, for the prompt of that request."""
-    return f"The request by {describe_requester(reused.request)} on {time_text(reused.chain[0].entry.at)}"
-
-
-def _find_unproved_job(agent: Agent, first: CeremonyState) -> str | None:
-    """Require a token, valid when the request was logged, unless a person or this signer made the request.
-
-    The absence of an error is not enough. No token is checked for a job that the policy no longer lists, or
-    for a request that was committed, and the coordinator still has the key in both cases.
-    """
-    request = first.request
-    if request.signer in first.policy.persons or request.signer == agent.settings.name:
+def _read_earlier_reason(agent: Agent, reused: CeremonyState) -> str | None:
+    digest = require_readable(reused.notes).reason
+    if digest is None:
         return None
-    token = check_job_token(agent, request, read_evidence(agent, first))
+
+    attachment = agent.attachments([digest]).get(digest)
+    if attachment is None:
+        _warn_of_omission(agent, reused, "The reason", "--reason")
+        return None
+    return attachment.content.decode(errors="replace")
+
+
+def _read_earlier_evidence(agent: Agent, reused: CeremonyState) -> dict[str, bytes]:
+    evidence = read_evidence(agent, reused)
+    for listed in require_readable(reused.notes).evidence:
+        if listed.name not in evidence:
+            _warn_of_omission(
+                agent, reused, f"The evidence {quote_untrusted_name(listed.name)}", "--evidence"
+            )
+    return evidence
+
+
+def _warn_of_omission(agent: Agent, reused: CeremonyState, subject: str, option: str) -> None:
+    agent.warn(
+        f"{subject} of your earlier request for {ReleaseId.of(reused.request)} was erased or withheld, "
+        f"so the new request omits it. To supply it again, use {option}."
+    )
+
+
+def _check_job_is_proved(agent: Agent, reused: CeremonyState) -> None:
+    """Require a valid token, because the coordinator has the job's key and can name anyone in its request."""
+    token = check_token_as_logged(agent, reused)
     if token.source is not None:
-        return None
-    detail = f". {token.error.reason}" if token.error else ""
-    return f"no valid token proves that a CI job requested them{detail}"
+        return
+
+    reason = (
+        f"The earlier files of {ReleaseId.of(reused.request)} cannot be reused, "
+        "because no valid token proves that a CI job requested them"
+    )
+    if token.error:
+        reason += f". {token.error.reason}"
+    next_step = "Rerun the CI job, or list your own copies of the files after the release."
+    raise UserFacingError("request.not_repeatable", reason, next_step, cause="job")

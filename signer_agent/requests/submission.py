@@ -232,7 +232,9 @@ def draw_request(context: CommandContext, params: RequestParams, review: Review,
     screen.say(Severity.WAITING, heading)
     origin = [("Files from", params.origin)] if params.origin else []
     terms = () if request.action is Action.BREAK_GLASS else _terms(context, params, request)
-    facts = [(label.ljust(len("Reason")), text) for label, text in (*origin, *list_contents(request), *terms)]
+    facts = [
+        (label.ljust(len("Reason")), text) for label, text in (*origin, *_list_contents(request), *terms)
+    ]
     screen.facts(facts)
     if params.reason is not None:
         screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
@@ -256,7 +258,7 @@ def _heading(context: CommandContext, request: Request) -> str:
     }[request.action]
 
 
-def list_contents(request: Request) -> Iterator[tuple[str, str]]:
+def _list_contents(request: Request) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for the files, images, and other details of a request."""
     notes = require_readable(request_notes(request))
     images = [shell_quote(image.address) for image in images_in(request.artifacts)]

@@ -11,8 +11,8 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.messages.formatting import quorum_text
 from quorumseal.record.severity import Severity
@@ -20,7 +20,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import find_partner
 from quorumseal.rules.delivery import REASONS, DeliveryReason, predict_emergency
-from quorumseal.rules.pending_approvers import invited_approvers
+from quorumseal.rules.pending_approvers import count_at_best, invited_approvers, tally_of
 from quorumseal.statements.notes import require_readable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import duration_text, time_text
@@ -131,12 +131,16 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
         target for target, reason in predicted.items() if reason in (None, DeliveryReason.WITNESS)
     ]:
         facts.append(("Publishes", f"To {describe_targets(targets)}. An upload cannot be undone."))
-    ratifiers = _describe_ratifiers(context, emergency, regular)
+    ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)
+    ratifiers = _describe_ratifiers(context, ratification)
     until, report_within = (
         time_text(emergency.signed_at + rule.duration),
         duration_text(settings.report_within),
     )
     expiry = f"It stops verifying on {until}, unless it is ratified by {ratifiers}."
+    if excluded := _find_excluded_requesters(ratification):
+        names = names_text(excluded, you=context.name)
+        expiry += f" A requester's approval does not count, so {names} cannot ratify it."
     facts.append(("Afterward", f"{expiry} An incident report is due within {report_within}."))
     screen.line()
     screen.facts(facts)
@@ -144,14 +148,52 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
         screen.say(Severity.WARNING, warning)
 
 
-def _describe_ratifiers(context: CommandContext, emergency: Request, regular: Review | None) -> str:
-    """Name who must still ratify an emergency, or say "the regular approvers" if others could do it too."""
-    state, quorum = context.agent.state, context.agent.quorum_for(Action.RELEASE, emergency.product)
-    names = {signer.name for signer in state.policy.signers if signer.roles & {need.role for need in quorum}}
-    ceremony = state.open_ceremonies.get(regular.request.digest if regular else "")
-    missing = names - {signed.decision.signer for signed in (ceremony.decisions if ceremony else ())}
-    is_known = missing and len(names) == count_seats(quorum)
-    return names_text(sorted(missing), you=context.name) if is_known else "the regular approvers"
+def _foresee_ratification(agent: Agent, source: Request) -> Ceremony:
+    """Return the open regular request, or else the one that the author of an emergency's files would make."""
+    logged = agent.history.find_ceremony(source.digest)
+    if logged and source.action is Action.RELEASE and agent.is_open(source):
+        return logged.ceremony
+
+    return Ceremony(
+        policy=agent.state.policy,
+        request=replace(source, action=Action.RELEASE, waivers=frozenset()),
+        request_key=logged.ceremony.request_key if logged else agent.listed_key(),
+        decisions=(),
+        last_entry="",
+    )
+
+
+def _describe_ratifiers(context: CommandContext, ratification: Ceremony) -> str:
+    """Name the people whose approvals are missing, as in "alice, bob, and 1 of carol or dan"."""
+    blocked = context.agent.state.blocked
+    best = count_at_best(ratification, blocked)
+    if best.short_roles:
+        return f"the regular approvers, of whom too few are eligible in {names_text(best.short_roles)}"
+
+    needed: set[str] = set()
+    choices = []
+    for role in tally_of(ratification, blocked).seats:
+        missing = role.threshold - len(role.signers)
+        if missing == len(role.awaited):
+            needed.update(role.awaited)
+        elif 0 < missing < len(role.awaited):
+            choices.append(f"{missing} of {names_text(role.awaited, 'or', you=context.name)}")
+        elif missing:  # Someone with two roles has to change seats, so the names depend on who approves.
+            return "the regular approvers"
+
+    parts = [*sorted(needed), *choices]
+    return names_text(parts, you=context.name, limit=len(parts)) if parts else "the regular approvers"
+
+
+def _find_excluded_requesters(ratification: Ceremony) -> list[str]:
+    """Return the people who could ratify an emergency if they had not requested its files."""
+    rule = ratification.rule
+    if rule is None or rule.requester_counts:
+        return []
+
+    roles = {requirement.role for requirement in rule.quorum}
+    approvers = {signer.name for signer in ratification.policy.signers if signer.roles & roles}
+    return sorted(approvers & ratification.request.requesters & ratification.policy.persons)
 
 
 def _find_warnings(

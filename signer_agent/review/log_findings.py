@@ -41,6 +41,7 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
 
+NOT_APPROVED_BY_YOU: Final = "not-approved-by-you"
 OTHER_REQUEST: Final = "other-request"
 VETOED: Final = "vetoed-version"
 _LOOKALIKE_CHARACTERS: Final = str.maketrans("oli_-+", "011...")
@@ -218,7 +219,8 @@ def find_other_signers_warnings(
     """Yield findings for the warnings that other signers reported but the local review did not find.
 
     This turns those warnings into local ones, so that a script that uses ``--yes`` cannot ignore them. That
-    another signer lacked the previous release is no warning, because it says nothing about the request.
+    another signer lacked the previous release, or had no part in an earlier approval, is no warning, because
+    it says nothing about the request.
     """
     warnings = (finding for finding in own if finding.is_warning)
     known = {(found.code, level) for found in warnings for level in (found.severity, Severity.WARNING)}
@@ -227,7 +229,7 @@ def find_other_signers_warnings(
         for decision in ceremony.decisions
         for finding in attached.findings(decision.decision)
         if finding.is_warning
-        and finding.code not in (COLLEAGUE_WARNED, "baseline-missing")
+        and finding.code not in (COLLEAGUE_WARNED, "baseline-missing", NOT_APPROVED_BY_YOU)
         and (finding.code, finding.severity) not in known
     ]
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):

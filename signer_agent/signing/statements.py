@@ -72,7 +72,7 @@ def sign_draft(agent: Agent, draft: Statement, *, about: Request | None = None) 
 
 
 def _check_demo_flag(agent: Agent, draft: Statement) -> None:
-    """Prevent hostile administrators from collecting careless approvals in a demo, to have them renewed."""
+    """Prevent hostile administrators from collecting careless approvals by calling a real policy a demo."""
     if isinstance(draft, Approval):
         first = LoggedPolicy.of(agent.history.find(index_keys.LOGS, before=1)[0]).policy
         require(is_demo(first) == is_demo(agent.state.policy), "policy.demo_changed")

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Produces the findings about a request that repeats a release whose approvals are no longer enough.
+
+Such a request looks like a formality. An attacker could get a release approved with stolen or planted keys,
+and then have the honest signers approve it "again". A signer is therefore warned unless their own key has
+signed for these files. Names prove nothing, because administrators can list their own keys under any name.
+"""
+
+from collections.abc import Iterator
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.record.finding_types import Finding, unchecked, warning
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.version_conflicts import has_same_terms, is_outdated_for_release_key
+from quorumseal.statements.notes import Unreadable
+from quorumseal.statements.policy_settings import settings_of
+from signer_agent.agent import Agent
+from signer_agent.releases.release_argument import ReleaseId, describe_requester
+from signer_agent.releases.release_history import approved_releases
+from signer_agent.review.log_findings import NOT_APPROVED_BY_YOU
+from signer_agent.signing.statements import now
+
+
+def findings_from_earlier_approval(agent: Agent, request: Request) -> Iterator[Finding]:
+    """Yield findings if the files' last approval depends on a revoked key, or the release key refuses it."""
+    approved = approved_releases(agent.history, ReleaseId.of(request))
+    regular = (release for release in approved if release.request.action is Action.RELEASE)
+    repeated = [release for release in regular if set(release.request.artifacts) == set(request.artifacts)]
+    if not repeated or any(release.request.digest == request.digest for release in repeated):
+        return
+
+    last = repeated[-1]
+    if validity_of(last, agent.state, agent.history, at=now()).condition is Validity.REVOKED_KEY:
+        origin = f"This release, which {describe_requester(last.request)} requested earlier"
+        risk = "If that key was stolen, the release may be the attacker's"
+        yield unchecked("invalidated-before", f"{origin}, depended on a revoked key. {risk}")
+    elif not is_outdated_for_release_key(last, agent.state.policy):
+        return
+
+    # A machine checks every request in the same way, so it cannot mistake one for a formality.
+    name = agent.settings.name
+    if name in agent.state.policy.persons and not any(
+        _has_signed_for(agent, release) for release in repeated
+    ):
+        message = f"The key of {name} never approved these files for the current source and image names"
+        yield warning(NOT_APPROVED_BY_YOU, message)
+
+
+def _has_signed_for(agent: Agent, release: CeremonyState) -> bool:
+    """Return whether the signer's key requested or approved a release, with today's source and images."""
+    listed = agent.find_listed_key(agent.state)
+    if listed is None or isinstance(settings_of(release.policy), Unreadable):
+        return False
+
+    _, own_key = listed
+    keys = {signed.key.id for signed in release.decisions if isinstance(signed.decision, Approval)}
+    keys.add(release.ceremony.request_key.id)
+    return own_key.id in keys and has_same_terms(release.request, release.policy, agent.state.policy)
