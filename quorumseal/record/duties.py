@@ -188,7 +188,8 @@ class _DutyFinder:
 
     def _escalate_again(self, work: CeremonyState) -> Iterator[NextStep]:
         """Ask for a new declaration, which takes its files from the regular request if that is open."""
-        if not any(has_same_files(regular, work) for regular in self._open_for(Action.RELEASE)):
+        regular = [other for other in self._open_for(Action.RELEASE) if has_same_files(other, work)]
+        if not regular:
             return self._request(work, PendingAction.ESCALATE_AGAIN, Action.BREAK_GLASS)
 
         draft = replace(self._trial.draft_like(work.request, Action.BREAK_GLASS), waivers=frozenset())
@@ -197,7 +198,10 @@ class _DutyFinder:
             return self._cannot_finish(work, result.refusal)
 
         declarers = _prefer(result.admitted, work.request.requesters)
-        return self._ask(NextStep(declarers, PendingAction.ESCALATE_AGAIN, work.request.digest))
+        has_rival = len(self._open_for(Action.RELEASE) + self._open_for(Action.BREAK_GLASS)) > 1
+        options = (f"--request {regular[0].request.digest[7:19]}",) if has_rival else ()
+        step = NextStep(declarers, PendingAction.ESCALATE_AGAIN, work.request.digest, options=options)
+        return self._ask(step)
 
     def _request(
         self, work: CeremonyState, reason: PendingAction, action: Action = Action.RELEASE
