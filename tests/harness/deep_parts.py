@@ -20,6 +20,7 @@ PARTS: Final = (
     "guides",
     "installs",
     "kubernetes",
+    "liveness",
     "model",
     "npm",
     "recovery",

@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: Apache-2.0
+"""People who do what ``list`` tells them, and nothing else."""
+
+from random import Random
+from typing import Final, NamedTuple
+
+from quorumseal.errors import ExitCode
+from quorumseal.record.next_steps import PendingAction
+from tests.harness.agents import code_of
+from tests.liveness.laptops import Laptops
+from tests.liveness.oracle import Goal, Need, Oracle
+from tests.liveness.organization import PHONE_USER, Organization
+
+_MAX_ROUNDS: Final = 20
+_SUCCESSES: Final = (ExitCode.DONE, ExitCode.WAITING, ExitCode.PROVISIONAL)
+_NOT_FOLLOWED: Final = (PendingAction.VETO, PendingAction.CANNOT_FINISH)
+"""Once the history is over, nobody objects to an emergency or changes the policy."""
+_NEEDS_OF_APPROVAL: Final = (Need.RELEASE, Need.RATIFICATION, Need.VALIDITY, Need.SIGNATURE)
+_JUSTIFICATIONS: Final = {
+    PendingAction.REPEAT: _NEEDS_OF_APPROVAL,
+    PendingAction.RERUN_JOB: _NEEDS_OF_APPROVAL,
+    PendingAction.RATIFY: _NEEDS_OF_APPROVAL,
+    PendingAction.REQUEST_AGAIN: _NEEDS_OF_APPROVAL,
+    PendingAction.ESCALATE_AGAIN: (Need.EMERGENCY,),
+    PendingAction.HOLD: (Need.HOLD, Need.STOP),
+    PendingAction.REVOKE: (Need.REVOCATION, Need.STOP),
+}
+"""The needs that justify each duty to sign a new request. Any other such duty revives work that has ended."""
+
+
+class Duty(NamedTuple):
+    """An item of ``duties`` in the output of ``list --json``."""
+
+    version: str
+    action: PendingAction
+    command: str
+
+
+class Team:
+    """The people and the holders' operators, who take turns in a random order."""
+
+    def __init__(self, org: Organization, oracle: Oracle, laptops: Laptops, seed: int, trace: list[str]) -> None:
+        self._org = org
+        self._oracle = oracle
+        self._laptops = laptops
+        self._trace = trace
+        self._random = Random(seed)
+        self._reads_screens = seed % 5 == 0
+        self.followed: set[str] = set()
+        """The kinds of advice that somebody has followed."""
+        self.last_duties: dict[str, list[Duty]] = {}
+
+    def follow_advice(self) -> None:
+        """Continue until nobody has anything to do, even after the veto window of any emergency."""
+        self._take_turns()
+        if self._org.state.open_ceremonies:
+            self._org.wait(self._org.settings.veto_window)
+            self._trace.append("The veto window passes.")
+            self._take_turns()
+
+    def _take_turns(self) -> None:
+        org = self._org
+        members = [*org.roles, *org.holders]
+        self._random.shuffle(members)
+        self._run_machines()
+
+        idle_turns = 0
+        for name in members * _MAX_ROUNDS:
+            # Even `list` can make progress, because a witness's agent cosigns the log.
+            unwitnessed = len(org.state.cosignatures.commits)
+            has_acted = self._use_phone() if name == PHONE_USER else self._use_computer(name)
+            if has_acted or len(org.state.cosignatures.commits) != unwitnessed:
+                self._run_machines()
+                idle_turns = 0
+            else:
+                idle_turns += 1
+
+            if idle_turns == len(members):
+                return
+        raise AssertionError("Endless advice: people keep following it, and it does not go away.")
+
+    def _run_machines(self) -> None:
+        self._org.sign_releases()
+        self._oracle.check_deliveries(self._org.deliver_releases())
+
+    def _use_phone(self) -> bool:
+        """Approve one request for which the release record names the phone's user, if there is one."""
+        org = self._org
+        for version in sorted({ceremony.request.version for ceremony in org.state.open_ceremonies.values()}):
+            for step in org.record(version).next_steps:
+                if step.action is PendingAction.DECIDE and step.is_owed_by(PHONE_USER):
+                    self._approve_by_phone(step.request or "")
+                    return True
+        return False
+
+    def _approve_by_phone(self, digest: str) -> None:
+        org = self._org
+        request = org.state.open_ceremonies[digest].request
+        self._trace.append(f"{PHONE_USER} approves the {request.action} of {request.version} by phone.")
+        self.followed.add("phone")
+
+        refusal = code_of(lambda: org.approve(request, org.label_of(PHONE_USER), org.roles[PHONE_USER]))
+        assert refusal is None, f"Refused advice: {refusal}"
+
+    def _use_computer(self, name: str) -> bool:
+        """Follow the most urgent duty for each version, because that may make its other duties obsolete."""
+        if name in self._org.holders and not self._org.awaited_holders:
+            return False
+
+        most_urgent: dict[str, Duty] = {}
+        for duty in self._list_duties(name):
+            if duty.action not in _NOT_FOLLOWED:
+                most_urgent.setdefault(duty.version, duty)
+
+        for duty in most_urgent.values():
+            self._trace.append(f"{name} ({duty.action}): {duty.command}")
+            self._check_justified(duty)
+            self._follow(name, duty)
+            self.followed.add(duty.action)
+        return bool(most_urgent)
+
+    def _list_duties(self, name: str) -> list[Duty]:
+        listing = self._laptops.run(name, "quorumseal list --json")
+        assert listing.exit == ExitCode.DONE, listing.text
+
+        duties = [
+            Duty(item["release"].removeprefix("widget@"), PendingAction(item["action"]), item["command"])
+            for item in listing.json["duties"]
+        ]
+        self.last_duties[name] = duties
+
+        if duties and self._reads_screens:
+            screen = self._laptops.run(name, "quorumseal list")
+            assert duties[0].command in screen.text, f"Hidden advice: {duties[0].command}\n{screen.out}"
+            self.followed.add("screen")
+        return duties
+
+    def _check_justified(self, duty: Duty) -> None:
+        if needs := _JUSTIFICATIONS.get(duty.action):
+            goals = {Goal(duty.version, need) for need in needs}
+            assert goals & self._oracle.unfinished(), f"Unwanted work: {duty.command}"
+
+    def _follow(self, name: str, duty: Duty) -> None:
+        org = self._org
+        if duty.command == "quorumseal release-key accept":
+            org.accept_policy(name)
+            return
+
+        if duty.action is PendingAction.RERUN_JOB:
+            refusal = code_of(lambda: org.run_job(duty.version))
+            assert refusal is None, f"Refused advice: {refusal}"
+
+        result = self._laptops.run(name, self._laptops.fill_in(duty.command, duty.version))
+        assert result.exit in _SUCCESSES and not result.code, f"Refused advice:\n{result.out}{result.err}"
+
+        if duty.action is PendingAction.REPLACE_BUNDLE:
+            release = org.find_release(duty.version)
+            assert release is not None
+            org.delivered[duty.version] = release.request

@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Says what must be finished, without using the product's definition of work or duties.
+
+The product derives work from the log. The oracle is instead told what people want while they act, and ignores
+how their requests ended. It relies on the product only to say what was approved, and what is valid.
+"""
+
+from collections.abc import Callable, Iterator
+from enum import StrEnum
+from typing import Final, NamedTuple
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.rules.release_validity import Validity
+from quorumseal.statements.notes import Report, request_notes, require_readable
+from tests.harness.documents import DAY
+from tests.liveness.organization import VERSIONS, Organization
+
+_FOLLOW_UP_TIME: Final = 7 * DAY
+_ACHIEVED_BY: Final = {
+    Action.RELEASE: (Action.RELEASE, Action.REVOKE),
+    Action.BREAK_GLASS: (Action.BREAK_GLASS, Action.RELEASE),
+    Action.HOLD: (Action.HOLD, Action.REVOKE),
+    Action.REVOKE: (Action.REVOKE,),
+}
+
+
+class Need(StrEnum):
+    """What a version can lack. The first four values are the actions of requests."""
+
+    RELEASE = "release"
+    EMERGENCY = "break-glass"
+    HOLD = "hold"
+    REVOCATION = "revoke"
+    STOP = "stop after a veto"
+    RATIFICATION = "ratification"
+    VALIDITY = "valid approval"
+    SIGNATURE = "signature"
+    DELIVERY = "delivery"
+    BUNDLE = "permanent bundle"
+    REPORT = "report"
+
+
+class Goal(NamedTuple):
+    """Something that must be finished."""
+
+    version: str
+    need: Need
+
+    def __str__(self) -> str:
+        return f"the {self.need} of {self.version}"
+
+
+class Oracle:
+    """Remembers what people want, and compares it with what has been achieved."""
+
+    def __init__(self, org: Organization) -> None:
+        self._org = org
+        self._wishes: list[Request] = []
+        self._vetoed: set[str] = set()
+        """The digests of the approved releases whose version was vetoed afterward."""
+        self._called_off: set[str] = set()
+        """The digests of the regular requests that were canceled, which calls off their emergencies."""
+
+    def note_request(self, request: Request) -> None:
+        self._forget(lambda wish: _purpose(wish) == _purpose(request))
+        self._wishes.append(request)
+
+    def note_cancellation(self, request: Request) -> None:
+        self._called_off.add(request.digest)
+        self._forget(lambda wish: _purpose(wish) == _purpose(request) or self._is_called_off(wish))
+
+    def note_veto(self, version: str) -> None:
+        self._forget(lambda wish: wish.version == version and wish.action.releases)
+        if release := self._org.find_release(version):
+            self._vetoed.add(release.request.digest)
+
+    def note_distrust(self, name: str, key_id: str) -> None:
+        """Forget what was requested while a member had a key that is now blocked or revoked."""
+
+        def may_be_from_thief(wish: Request) -> bool:
+            keys_then = {key.id for key in self._org.ceremony_state_of(wish).policy.keys}
+            return name in wish.requesters and key_id in keys_then
+
+        self._forget(may_be_from_thief)
+
+    def note_removal(self, name: str) -> None:
+        self._forget(lambda wish: wish.signer == name and not wish.action.releases)
+
+    def unfinished(self) -> set[Goal]:
+        """Return what is still wanted, apart from what has to wait for the end of a hold."""
+        goals = set()
+        for wish in self._open_wishes():
+            is_held = self._org.validity(wish.version) is Validity.HELD
+            if not (is_held and wish.action.releases):
+                goals.add(Goal(wish.version, Need(wish.action)))
+
+        for version in VERSIONS:
+            goals |= {Goal(version, need) for need in self._needs_after_approval(version)}
+        return goals
+
+    def is_being_stopped(self, version: str) -> bool:
+        return any(wish.version == version and not wish.action.releases for wish in self._open_wishes())
+
+    def check_deliveries(self, versions: list[str]) -> None:
+        for version in versions:
+            assert not self.is_being_stopped(version), f"Lost pause: {version} was delivered despite a stop."
+
+    def _forget(self, is_ended: Callable[[Request], bool]) -> None:
+        self._wishes = [wish for wish in self._wishes if not is_ended(wish)]
+
+    def _open_wishes(self) -> Iterator[Request]:
+        for wish in self._wishes:
+            deadline = require_readable(request_notes(wish)).deadline
+            if self._org.now < deadline and not self._is_settled(wish):
+                yield wish
+
+    def _is_settled(self, wish: Request) -> bool:
+        """Return whether a quorum has since done what was asked, or has given the version other files."""
+        requested_at = self._org.ceremony_state_of(wish).chain[0].position
+        return any(
+            commit.request.action in _ACHIEVED_BY[wish.action] or commit.request.artifacts != wish.artifacts
+            for commit in self._org.commits(wish.version)
+            if commit.chain[-1].position > requested_at
+        )
+
+    def _needs_after_approval(self, version: str) -> Iterator[Need]:
+        org = self._org
+        for commit in org.commits(version):
+            if commit.request.action is Action.BREAK_GLASS and not commit.declarations(Report):
+                yield Need.REPORT
+
+        release = org.find_release(version)
+        validity = org.validity(version)
+        if release is None or validity in (Validity.REVOKED, Validity.HELD) or self.is_being_stopped(version):
+            return
+
+        if release.request.digest in self._vetoed:
+            if validity in (Validity.GOOD, Validity.PROVISIONAL, Validity.AWAITS_WITNESS):
+                yield Need.STOP
+        elif release.request.action is Action.BREAK_GLASS:
+            yield from self._needs_of_emergency(release.request)
+        elif validity is Validity.GOOD:
+            yield from self._needs_of_valid_release(version)
+        else:
+            yield Need.VALIDITY
+
+    def _needs_of_emergency(self, emergency: Request) -> Iterator[Need]:
+        if self._is_called_off(emergency) or not self._is_recent_emergency(emergency):
+            return
+
+        yield Need.RATIFICATION
+        is_valid = self._org.validity(emergency.version) is Validity.PROVISIONAL
+        if is_valid and emergency.version not in self._org.delivered:
+            yield Need.DELIVERY
+
+    def _needs_of_valid_release(self, version: str) -> Iterator[Need]:
+        if version not in self._org.signed:
+            yield Need.SIGNATURE
+
+        if version not in self._org.delivered:
+            yield Need.DELIVERY
+        elif self._is_recent_emergency(self._org.delivered[version]):
+            yield Need.BUNDLE
+
+    def _is_called_off(self, request: Request) -> bool:
+        return require_readable(request_notes(request)).escalates in self._called_off
+
+    def _is_recent_emergency(self, request: Request) -> bool:
+        until = self._org.ceremony_state_of(request).ceremony.until
+        return until is not None and self._org.now < until + _FOLLOW_UP_TIME
+
+
+def _purpose(request: Request) -> object:
+    return request.requesters, request.action, request.version

@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An organization with people, a CI job, a publisher, and a release key, and what its machines do."""
+
+from contextlib import suppress
+from typing import Any, Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.interop.oidc_token import JobRequestParams
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.statements import Request
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
+from quorumseal.release_key.signing_conditions import check_may_sign, find_release_key
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.replay.vetoes import late_vetoes
+from quorumseal.rules.delivery import deliveries_of
+from quorumseal.rules.job_resumption import list_resumable
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.notes import TOKEN_FILE, DeliveryOutcome, Evidence, Receipt, RequestNotes
+from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey
+from quorumseal.threshold.acceptance import check_accepted
+from tests.harness.agents import code_of
+from tests.harness.documents import DAY, names, need, rule, signer, subject
+from tests.harness.in_memory_org import QUORUM, ROLES, ROOT, InMemoryOrg, witnessed_log
+from tests.harness.key_shares import with_threshold_keys
+from tests.harness.keys import key
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.publishers import PYPI
+
+VERSIONS: Final = ("1.0", "1.1", "1.2")
+BUILDS: Final = ("first", "second")
+ADMINISTRATORS: Final = ("alice", "bob")
+"""They are also the witnesses. They never leave, and keep their keys."""
+HOLDERS: Final = ("holder-1", "holder-2")
+PHONE_USER: Final = "paula"
+TAG_PUSHER: Final = "dan"
+RULES: Final = {
+    "release": rule("release", QUORUM, ROLES, veto=names("security")),
+    "revoke": rule("revoke", QUORUM, ROLES, requester_counts=True),
+    "break-glass": rule("break-glass", QUORUM, ROLES, veto=names("security")),
+    "hold": rule("hold", QUORUM, ROLES),
+}
+
+
+def content_of(version: str, build: str) -> bytes:
+    return f"The {build} build of widget {version}.\n".encode()
+
+
+def files_of(version: str, build: str) -> tuple[Subject, ...]:
+    return (subject(content=content_of(version, build)),)
+
+
+class Organization(InMemoryOrg):
+    """To change the policy, change ``roles``, ``labels``, or ``rules``, and then call ``adopt_changes``."""
+
+    def __init__(self, *, has_holders: bool) -> None:
+        self.roles = dict.fromkeys(("alice", "dan", "frank"), "engineering")
+        self.roles |= dict.fromkeys(("bob", "erin", PHONE_USER), "security")
+        self.labels = {PHONE_USER: f"{PHONE_USER}/phone"}
+        self.rules = dict(RULES)
+        self.holders = HOLDERS if has_holders else ()
+        self.issuer = FakeOidcIssuer("https://token.actions.githubusercontent.com")
+
+        administrators = " ".join(ADMINISTRATORS)
+        root = replace(ROOT, signers=tuple(signer(name, "root") for name in ADMINISTRATORS))
+        super().__init__(root, administrators, log=witnessed_log(administrators), **self._policy_fields())
+        self.signs_findings = True
+
+        self.policies_since_acceptance = {holder: [self.state.policy] for holder in self.holders}
+        self.signed: set[str] = set()
+        """The versions that the release key has signed."""
+        self.awaited_holders: dict[str, list[AwaitedHolder]] = {}
+        self.delivered: dict[str, Request] = {}
+        """The request whose bundle the users of each version have."""
+
+    # People and policies
+
+    @property
+    def laptop_users(self) -> list[str]:
+        return sorted(self.roles.keys() - {PHONE_USER})
+
+    def label_of(self, name: str) -> str:
+        """Return the label of a member's current signing key."""
+        return self.labels.get(name, name)
+
+    def adopt_changes(self, **changes: Any) -> None:
+        """Adopt the next policy, and resume the requests of CI jobs as the coordinator would."""
+        self.change(**self._policy_fields(), **changes)
+        for policies in self.policies_since_acceptance.values():
+            policies.append(self.state.policy)
+
+        for interrupted in list(list_resumable(self.state, self.store, at=self.now)):
+            with suppress(QuorumsealError):
+                self.resume(interrupted.request)
+
+    def _policy_fields(self) -> dict[str, Any]:
+        signers = [signer(self.label_of(name), role) for name, role in self.roles.items()]
+        signers.append(signer("ci", "engineering", machine=True))
+        signers.append(signer("pub", PUBLISHERS, machine=True))
+        signers += [signer(holder, "holders", machine=True) for holder in self.holders]
+
+        with_agent = (*self.laptop_users, "pub", *self.holders)
+        settings = replace(
+            self.issuer.settings(self.tag_pusher, "ci"),
+            agents=tuple(AgentKey(name=name, key=key(f"{self.label_of(name)}/witness")) for name in with_agent),
+            targets=(replace(PYPI, break_glass=True),),
+        )
+
+        fields = {"signers": tuple(signers), "rules": tuple(self.rules.values())}
+        if self.holders:
+            return fields | with_threshold_keys(settings, widget=" ".join(self.holders))
+
+        release_key = ReleaseKey(key=key("release"), products=names("widget"))
+        return {**fields, "notes": settings.to_json(), "release_keys": (release_key,)}
+
+    # The log
+
+    def ceremonies(self, version: str) -> list[CeremonyState]:
+        return ceremonies_of(self.store, "widget", version)
+
+    def find_release(self, version: str) -> CeremonyState | None:
+        """Return the newest approval of a version, which may be an emergency."""
+        for ceremony in reversed(self.commits(version)):
+            if ceremony.request.action.releases:
+                return ceremony
+        return None
+
+    def commits(self, version: str) -> list[CeremonyState]:
+        """Return a version's approved requests in the order of their approval."""
+        approved = [ceremony for ceremony in self.ceremonies(version) if ceremony.is_committed]
+        return sorted(approved, key=lambda ceremony: ceremony.chain[-1].position)
+
+    def validity(self, version: str) -> Validity | None:
+        release = self.find_release(version)
+        return validity_of(release, self.state, self.store, at=self.now).condition if release else None
+
+    def build_of(self, version: str) -> str:
+        """Return the build that somebody would bring: the approved one, or else the first."""
+        release = self.find_release(version)
+        if release is None:
+            return BUILDS[0]
+        return next(build for build in BUILDS if files_of(version, build) == release.request.artifacts)
+
+    # Machines
+
+    @property
+    def tag_pusher(self) -> str:
+        """The only person who has an account with the CI provider."""
+        return TAG_PUSHER if TAG_PUSHER in self.roles else ADMINISTRATORS[0]
+
+    def run_job(self, version: str) -> Request:
+        files = files_of(version, self.build_of(version))
+        job = JobRequestParams(organization="acme", product="widget", version=version, artifacts=files, evidence={})
+        token = self.issuer.mint(job.audience, version, self.now)
+
+        evidence = Evidence(name=TOKEN_FILE, attachment=self.attach(token))
+        notes = RequestNotes(deadline=self.now + 3 * DAY, evidence=(evidence,)).to_json()
+        return self.submit_request("ci", "release", version, on_behalf_of=self.tag_pusher, artifacts=files, notes=notes)
+
+    def accept_policy(self, holder: str) -> None:
+        self.policies_since_acceptance[holder] = [self.state.policy]
+
+    def list_unsigned(self) -> list[CeremonyState]:
+        """Return the valid releases that the release key has not signed."""
+        versions = [version for version in VERSIONS if version not in self.signed]
+        valid = [self.find_release(version) for version in versions if self.validity(version) is Validity.GOOD]
+        return [release for release in valid if release]
+
+    def sign_releases(self) -> None:
+        """Sign whatever the release key may sign, and note which holders refuse."""
+        policy = self.state.policy
+        self.awaited_holders = {}
+        for release in self.list_unsigned():
+            if late_vetoes(release.request, self.store, policy):
+                continue
+            if not self._may_sign(release):
+                continue
+
+            refusing = [holder for holder in self.holders if not self._has_accepted(holder, release)]
+            if refusing:
+                reason = HolderReason.POLICY_NOT_ACCEPTED
+                self.awaited_holders[release.release] = [AwaitedHolder(name=name, reason=reason) for name in refusing]
+            else:
+                self.signed.add(release.request.version)
+
+    def _may_sign(self, release: CeremonyState) -> bool:
+        release_key = find_release_key(self.state.policy, "widget")
+        assert release_key is not None
+        return code_of(lambda: check_may_sign(release_key, release.ceremony, self.state.policy)) is None
+
+    def _has_accepted(self, holder: str, release: CeremonyState) -> bool:
+        policies = self.policies_since_acceptance[holder]
+        return code_of(lambda: check_accepted(release.ceremony, policies, self.state.blocked)) is None
+
+    def deliver_releases(self, outcome: DeliveryOutcome = DeliveryOutcome.DELIVERED) -> list[str]:
+        """Attempt every delivery that is due, and return the versions."""
+        attempted = []
+        for version in VERSIONS:
+            release = self.find_release(version)
+            if release is None or version in self.delivered:
+                continue
+
+            (delivery,) = deliveries_of(release, self.state, self.store, at=self.now)
+            if delivery.is_revoked or delivery.due is None or self.now < delivery.due:
+                continue
+
+            self.declare(Receipt, "pub", request=delivery.request, target=PYPI.name, outcome=outcome)
+            attempted.append(version)
+            if outcome is DeliveryOutcome.DELIVERED:
+                self.delivered[version] = release.request
+        return attempted
