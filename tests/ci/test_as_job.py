@@ -40,7 +40,7 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
         proposal = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
         team.run("bob", f"policy sign {proposal} --yes")
         eventually(lambda: team.record("1.0")["verdict"]["state"] == "waiting")
-        team.run("bob", "approve --reapprove --yes")
+        team.run("bob", "approve widget@1.0 --yes")
 
         for name in ("alice", "carol"):
             team.run(name, "approve widget@1.0 --yes")

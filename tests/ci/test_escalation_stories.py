@@ -66,7 +66,8 @@ def test_without_an_open_request_one_prompt_opens_both(team: EmergencyOrg) -> No
 def test_an_emergency_stands_alone_if_the_regular_request_is_impossible(team: EmergencyOrg) -> None:
     team.org.block("carol", "alice bob")
     text = team.run("alice", f"{ESCALATE} {ARTIFACT}", "yes").text
-    assert 'Someone must later run "quorumseal request widget@1.0"' in text
+    assert "says who must request the ratification" in text
+    assert "too few are eligible in release" in text
     assert team.summary() == ["break-glass alice open"]
 
 
@@ -250,7 +251,7 @@ def test_after_a_policy_change_the_screen_says_to_repeat_the_emergency(team: Eme
     team.org.change()
     team.org.resume(regular)
     assert (
-        "If it is still an emergency: quorumseal break-glass widget@1.0"
+        "To declare the emergency again, ask rita to run: quorumseal break-glass widget@1.0"
         in team.run("bob", "show widget@1.0").text
     )
     team.run("bob", ESCALATE, "yes")
@@ -418,15 +419,15 @@ def test_two_holds_at_the_same_moment_add_up_and_leave_no_open_request(team: Eme
     team.run("bob", "wait --confirmed --timeout 0")
 
 
-def test_an_interrupted_revocation_is_listed_and_its_renewed_approvals_add_up(team: EmergencyOrg) -> None:
+def test_an_interrupted_revocation_is_listed_and_its_new_approvals_add_up(team: EmergencyOrg) -> None:
     release(team)
     for name in "alice", "bob":
         team.run(name, "revoke widget@1.0 --reason Bad.", "yes")
     assert "quorumseal revoke widget@1.0" in team.refused("carol", "approve", exit_code=2).text
     team.org.change()
     assert team.run("carol", "list").text.count("The revocation of widget 1.0 was interrupted") == 1
-    team.run("alice", "request --reapprove", "yes")
-    text = team.run("bob", "request --reapprove", "yes").text
+    team.run("alice", "revoke widget@1.0 --reason Bad.", "yes")
+    text = team.run("bob", "revoke widget@1.0 --reason Bad.", "yes").text
     assert "The revocation of widget 1.0 is waiting for carol" in text
 
 
@@ -471,3 +472,16 @@ def test_only_the_emergency_is_signed_after_the_deadline_of_the_regular_request(
     shown = team.run("bob", APPROVE, "yes").text
     assert "You will sign only the emergency. The deadline for widget@1.0 has passed." in shown
     assert team.summary() == ["release open", "break-glass bob open"]
+
+
+def test_the_advised_command_escalates_again_although_a_rival_is_open(team: EmergencyOrg) -> None:
+    regular = team.push()
+    team.escalate(regular)
+    team.org.change()
+    team.org.resume(regular)
+    team.org.submit_request("bob", artifacts=(subject(content=b"worm"),))
+
+    team.paste("rita", team.run("rita", "list"), "yes")
+
+    assert team.summary()[-1] == "break-glass rita open"
+    assert team.ceremony_states()[-1].request.artifacts == regular.artifacts

@@ -314,4 +314,16 @@ def test_an_interrupted_hold_does_not_suggest_a_revocation(team: EmergencyOrg) -
     team.run("bob", "hold widget@1.0 --reason Unsure.", "yes")
     team.org.change()
     team.run("alice", "hold widget@1.0 --reason Unsure.", "yes")
-    assert "quorumseal hold widget@1.0" in team.run("bob", "approve --reapprove", exit_code=3).text
+    assert "quorumseal hold widget@1.0" in team.run("bob", "approve", exit_code=2).text
+
+
+@pytest.mark.parametrize(("who", "files"), [("alice", ""), ("bob", " FILE")])
+def test_publish_tells_only_the_author_to_request_a_new_target_without_files(
+    team: EmergencyOrg, who: str, files: str
+) -> None:
+    team.org.approve(team.push(), "alice bob carol", ALL)
+    cosign_all(team)
+    targets = (replace(INDEX, location="pypi:other"),)
+    team.org.change(notes=replace(team.org.settings, targets=targets).to_json())
+
+    assert team.refused(who, "publish widget@1.0").err.endswith(f"quorumseal request widget@1.0{files}\n")

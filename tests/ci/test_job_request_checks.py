@@ -30,6 +30,7 @@ from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
 from tests.signer_agent.inspection.sample_reports import DIGEST as ATTESTED_DIGEST
 from tests.signer_agent.inspection.sample_reports import GITHUB as ATTESTATION
 from tests.signer_agent.inspection.sample_reports import SOURCE as ATTESTED_SOURCE
+from tests.signer_agent.releases.harness import revoke_dan
 
 pytestmark = pytest.mark.slow
 
@@ -389,14 +390,14 @@ def test_a_new_request_never_takes_its_files_from_a_forged_job_request(
         org.force("abort", {"ending": "expired"}, forged)
     if forgery == "no job":
         org.change(notes=SETTINGS.to_json())
-    assert "no valid token proves" in people.refused("bob", f"{line} --yes", exit_code=2).text
+    assert "no valid token proves" in people.refused("bob", f"{line} --yes").text
 
 
 def test_the_pusher_can_reuse_the_files_of_an_expired_job_request_whose_token_has_expired_too(
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
     people.org.force("abort", {"ending": "expired"}, log_job_request(people, issuer))
-    assert "Only bob can reuse them" in people.refused("alice", "request widget@1.0", exit_code=2).text
+    assert "Only the person who requested" in people.refused("alice", "request widget@1.0").text
     assert "The request by ci for bob on" in people.run("bob", "request widget@1.0 --yes").text
     assert people.ceremony_states()[-1].request.artifacts == ASK.artifacts
 
@@ -405,9 +406,9 @@ def test_the_files_of_a_job_request_are_not_reused_after_a_key_of_the_pusher_is_
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
     people.org.force("abort", {"ending": "expired"}, log_job_request(people, issuer))
-    people.org.block("bob", "alice carol")
-    refused = people.refused("alice", "request widget@1.0", exit_code=2)
-    assert "a key of bob, who requested them, was blocked or removed" in refused.text
+    people.org.block("bob/phone", "alice carol")
+    refused = people.refused("bob", "request widget@1.0")
+    assert "key was blocked or removed" in refused.text
 
 
 def test_a_job_request_that_claims_to_escalate_a_persons_request_is_refused(
@@ -457,22 +458,21 @@ def test_the_token_of_a_resumed_job_request_is_checked_at_the_time_of_the_origin
 ) -> None:
     people.org.change()
     people.org.resume(interrupted)
-    people.run("alice", "approve --reapprove --yes")
+    people.run("alice", "approve widget@1.0 --yes")
     people.run("carol", "approve widget@1.0 --yes")
     assert machine_approves(people)
     assert people.ceremony_states()[-1].is_committed
 
 
 @pytest.mark.parametrize("setting", ["jobs", "accounts"])
-def test_a_renewal_checks_the_token_against_the_new_policy(
+def test_the_token_of_a_resumed_request_is_checked_against_the_new_policy(
     people: CliOrg, interrupted: Request, setting: str
 ) -> None:
     settings: Any = people.org.settings.to_json()
     settings[setting][0]["repository_id" if setting == "jobs" else "number"] = "1"
     people.org.change(notes=settings)
     people.org.resume(interrupted)
-    answer = people.refused("alice", "approve --reapprove --yes --json")
-    assert answer.json["left_out"] == {"widget@1.0": "job.token"}
+    assert people.refused("alice", "approve widget@1.0 --yes").code == "job.token"
 
 
 def test_an_old_token_does_not_reopen_a_canceled_request(people: CliOrg, interrupted: Request) -> None:
@@ -494,3 +494,24 @@ def test_a_replay_of_a_canceled_job_request_is_a_warning_but_a_new_build_is_not(
     answer = people.run("alice", "approve widget@1.0 --yes", exit_code=None)
     assert ("alice" not in people.signers()) == is_warned, answer.text
     assert ("bob canceled a CI job's earlier request" in answer.text) == is_warned
+
+
+@pytest.mark.parametrize("history", ["direct", "resumed", "forged"])
+def test_the_pusher_repeats_an_approved_job_request_only_if_its_token_verifies(
+    people: CliOrg, issuer: FakeOidcIssuer, history: str
+) -> None:
+    org = people.org
+    head = org.state.witness_state.head
+    content = b"worm" if history == "forged" else GOOD
+    request = log_job_request(people, issuer, artifacts=(subject(ARTIFACT, content),))
+    if history == "resumed":
+        org.now += HOUR
+        org.change()
+        request = org.resume(request)
+    assert org.ceremony_state_of(org.approve(request, "alice dan")).is_committed
+    revoke_dan(org, head)
+
+    if history == "forged":
+        assert "no valid token proves" in people.refused("bob", "request widget@1.0 --yes").text
+    else:
+        assert "The request by ci for bob on" in people.run("bob", "request widget@1.0 --yes").text

@@ -5,8 +5,9 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
-from signer_agent.releases.release_argument import ReleaseId
-from signer_agent.releases.release_history import find_all_invalidated, find_invalidated, find_shared_files
+from quorumseal.record.next_steps import PendingAction
+from signer_agent.releases.duties import duties_of, read_unfinished
+from signer_agent.releases.release_history import find_shared_files
 from tests.harness.agents import AgentFactory
 from tests.harness.documents import subject
 from tests.harness.keys import key
@@ -51,5 +52,6 @@ def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods
     org.release("5")
     org.change(revoked_keys=(stolen,))
     agent = agent_factory.synced("alice")
-    scanned = [version for version in "12345" if find_invalidated(agent, ReleaseId("widget", version))]
-    assert [ceremony.request.version for ceremony in find_all_invalidated(agent)] == scanned == ["2", "4"]
+    duties = duties_of("rita", read_unfinished(agent))
+    invalidated = [duty.record.version for duty in duties if duty.step.action is PendingAction.REQUEST_AGAIN]
+    assert invalidated == ["2", "4"]

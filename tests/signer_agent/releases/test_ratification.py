@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.terminal.times import time_text
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import subject
+from tests.harness.documents import ARTIFACT, subject
 
 
 @pytest.mark.slow
@@ -36,3 +36,15 @@ def test_a_break_glass_ratification_is_due_when_the_release_expires_and_cannot_b
     refused = people.refused("rita", "extend widget@1.0 --deadline 1d --yes")
     assert refused.code_and_cause == "request.deadline extension"
     assert refused.err.endswith("run:\n  quorumseal show widget@1.0\n")
+
+
+@pytest.mark.slow
+def test_everyone_learns_who_must_ratify_an_emergency_before_they_sign_it(people: CliOrg) -> None:
+    declared = people.run("bob", f"break-glass widget@1.0 {ARTIFACT} --reason Outage.", "yes").out
+    declared = " ".join(declared.partition("Request the emergency release?")[0].split())
+    assert "unless it is ratified by alice and 1 of carol or dan." in declared
+    assert "so you cannot ratify it" in declared
+
+    reviewed = people.refused("alice", "approve", "no").text
+    assert "unless it is ratified by you and 1 of carol or dan." in reviewed
+    assert "so bob cannot ratify it" in reviewed

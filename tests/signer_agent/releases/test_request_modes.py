@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests which options ``request --reapprove`` and a CI job's ``request`` accept."""
+"""Tests which options ``request`` without a release and a CI job's ``request`` accept."""
 
 from pathlib import Path
 
@@ -23,16 +23,18 @@ def directory_without_agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     Path("file").write_text("widget")
 
 
-@pytest.mark.parametrize("option", [*OPTIONS, "widget@1.0", "--image acme.example/widget:1"])
-def test_reapprove_refuses_only_options_that_describe_a_release(
+@pytest.mark.parametrize("option", [*OPTIONS, "--image acme.example/widget:1"])
+def test_request_without_a_release_refuses_options_for_scripts_or_for_one_release(
     option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(f"request --reapprove {option}".split()) == 2
-    is_accepted = option in (*SIGNING, *AIR_GAP, *HARMLESS)
-    assert ("No agent is set up" if is_accepted else "repeats each request") in capsys.readouterr().err
+    assert main(f"request {option}".split()) == 2
+
+    is_refused = option.startswith((*CONTENTS, *EXCEPTIONS, "--reason", "--image", "--yes", "--json"))
+    expected = "need a release" if is_refused else "No agent is set up"
+    assert expected in " ".join(capsys.readouterr().err.split())
 
 
-@pytest.mark.parametrize("option", [*OPTIONS, "--reapprove"])
+@pytest.mark.parametrize("option", OPTIONS)
 def test_ci_job_request_refuses_only_options_that_need_a_signer(
     option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -3,16 +3,19 @@
 
 import pytest
 
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
-from quorumseal.statements.notes import RequestNotes
+from quorumseal.statements.notes import Evidence, RequestNotes
+from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, HOUR, MINUTE, rule, subject
+from tests.harness.documents import ARTIFACT, HOUR, MINUTE, names, rule, signer, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
-from tests.signer_agent.releases.harness import revoke_dan
+from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
 
 AGAIN = "request widget@1.0"
+ONLY_AUTHOR = "Only the person who requested the files"
 COUNTS = pytest.mark.policy(
     rules=(
         rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),
@@ -26,7 +29,7 @@ def expire(people: CliOrg, request: Request) -> None:
 
 
 def refusal(people: CliOrg, who: str = "rita", line: str = AGAIN) -> str:
-    return people.refused(who, line, exit_code=2).text
+    return people.refused(who, line).text
 
 
 def test_a_reused_request_has_the_same_files_but_no_approvals_and_uploads_nothing(people: CliOrg) -> None:
@@ -46,21 +49,23 @@ def test_a_request_is_not_repeated_until_the_coordinator_has_logged_its_expiry(p
 
 
 @COUNTS
-def test_a_colleague_reuses_files_only_to_ratify_them_at_a_prompt_that_names_their_author(
-    people: CliOrg,
-) -> None:
-    expire(people, people.org.submit_request("bob"))
-    assert "Only bob can reuse them." in refusal(people)
-    people.org.release(action="break-glass")
-    assert "Only bob can reuse them with --yes" in refusal(people, line=f"{AGAIN} --yes")
-    assert "The request by bob on" in people.run("rita", AGAIN, "yes").text
+def test_a_colleague_does_not_become_the_author_of_files_by_escalating_them(people: CliOrg) -> None:
+    org = people.org
+    regular = org.submit_request("bob")
+    notes = RequestNotes(deadline=org.now + HOUR, escalates=regular.digest)
+    org.release(action="break-glass", notes=notes.to_json())
+    expire(people, regular)
+
+    assert ONLY_AUTHOR in refusal(people)
+    assert "The request by bob on" in people.run("bob", AGAIN, "yes").text
 
 
-def test_an_escalation_and_an_expiry_do_not_make_the_author_an_approver(people: CliOrg) -> None:
+@pytest.mark.parametrize("line", [AGAIN, "break-glass widget@1.0 --reason Hurry."])
+def test_a_colleague_cannot_take_the_files_of_an_expired_request(people: CliOrg, line: str) -> None:
     expire(people, people.org.submit_request("bob"))
-    people.org.release(action="break-glass")
-    assert "Only bob can reuse them" in refusal(people)
-    people.run("bob", f"{AGAIN} --yes")
+
+    assert ONLY_AUTHOR in refusal(people, line=line)
+    people.run("bob", line, "yes")
 
 
 @pytest.mark.parametrize("how", ["reject", "cancel"])
@@ -78,23 +83,29 @@ def test_files_are_not_reused_after_a_rejection_that_the_coordinator_dropped(peo
     assert "was rejected or canceled" in refusal(people, "bob")
 
 
-def test_files_are_not_reused_if_the_earlier_requests_differ(people: CliOrg) -> None:
+def test_the_author_repeats_their_own_files_and_not_those_of_a_later_decoy(people: CliOrg) -> None:
     expire(people, people.org.submit_request("rita"))
-    expire(people, people.org.submit_request("bob", artifacts=(subject(ARTIFACT, b"worm"),)))
-    assert "list different files" in refusal(people)
+    worm = (subject(ARTIFACT, b"worm"),)
+    expire(people, people.org.submit_request("bob", artifacts=worm))
+    expire(people, people.org.submit_request("ci", on_behalf_of="rita", artifacts=worm))
+
+    people.run("rita", f"{AGAIN} --yes")
+    assert people.ceremony_states()[-1].request.artifacts == (subject(),)
 
 
 @COUNTS
 @pytest.mark.parametrize("is_revoked", [False, True])
 def test_the_files_of_a_blocked_or_revoked_key_are_not_reused(people: CliOrg, is_revoked: bool) -> None:
     org = people.org
-    for name in "dan", "rita":
-        expire(people, org.submit_request(name))
+    expire(people, org.submit_request("dan/spare"))
     if is_revoked:
-        revoke_dan(org, org.state.witness_state.head)
+        others = [member for member in org.state.policy.signers if member.name != "dan"]
+        stolen = RevokedKey(id=key("dan/spare").id, good_until=org.state.witness_state.head)
+        org.change(signers=(*others, signer("dan", "security")), revoked_keys=(stolen,))
     else:
-        org.block("dan", "alice bob")
-    assert "a key of dan, who requested them, was blocked or removed" in refusal(people)
+        org.block("dan/spare", "alice bob")
+    assert "key was blocked or removed" in refusal(people, "dan")
+    assert ONLY_AUTHOR in refusal(people)
 
 
 def test_a_machine_signers_claim_to_act_for_a_person_does_not_make_the_files_theirs(people: CliOrg) -> None:
@@ -105,4 +116,44 @@ def test_a_machine_signers_claim_to_act_for_a_person_does_not_make_the_files_the
 
 def test_the_files_of_a_request_that_the_policy_did_not_allow_are_not_reused(people: CliOrg) -> None:
     expire(people, people.org.force_request("bob", on_behalf_of="rita"))
-    assert "the policy did not allow the request by bob" in refusal(people)
+    assert "cannot be reused" in refusal(people)
+
+
+@pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, waivable=names("tests")),))
+def test_a_repeat_keeps_the_reason_ticket_evidence_and_waivers(people: CliOrg) -> None:
+    people.build(b"All passed.", "report.txt")
+    details = "--reason Faster. --ticket T-1 --evidence report.txt --waive tests"
+    people.run("rita", f"{AGAIN} {ARTIFACT} {details} --yes")
+    people.org.change()
+    people.run("rita", AGAIN, "yes")
+
+    shown = people.run("alice", "approve", "yes").text
+    for detail in "Faster.", "T-1", "report.txt", "waives these checks: tests":
+        assert detail in shown
+
+
+def test_a_repeat_says_which_details_the_coordinator_withheld(people: CliOrg) -> None:
+    withheld = attach(b"Withheld.").digest
+    evidence = (Evidence(name="scan.json", attachment=withheld),)
+    notes = RequestNotes(deadline=people.org.now + HOUR, reason=withheld, evidence=evidence)
+    expire(people, people.force(notes=notes.to_json()))
+
+    shown = people.run("rita", AGAIN, "yes").text
+    for detail in "The reason", "The evidence scan.json":
+        assert f"{detail} of your earlier request for widget 1.0 was erased or withheld" in shown
+
+
+@pytest.mark.parametrize("rival_action", ["release", "break-glass"])
+@pytest.mark.parametrize("action", ["release", "break-glass"])
+def test_the_advised_command_repeats_a_request_although_a_rival_is_open(
+    people: CliOrg, action: str, rival_action: str
+) -> None:
+    people.org.submit_request("rita", action)
+    people.org.change()
+    people.org.submit_request("bob", rival_action, artifacts=(subject(ARTIFACT, b"worm"),))
+
+    people.paste("rita", people.run("rita", "list"), "yes")
+
+    repeated = people.ceremony_states()[-1].request
+    assert repeated.action == action
+    assert repeated.artifacts == (subject(),)

@@ -41,7 +41,7 @@ def test_repeating_an_embargoed_request_does_not_upload_local_files(people: CliO
     people.run("rita", f"{REQUEST} --no-upload")
     people.run("rita", "request widget@1.0 --yes")
     people.org.change()
-    people.run("rita", "request --reapprove --yes")
+    people.run("rita", "request widget@1.0 --yes")
     assert "upload" not in people.link.calls
 
 
@@ -57,7 +57,7 @@ def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_chang
     assert failed.code_and_cause == "storage.no_room disk"
     assert "The request is in the log, but its upload is incomplete" in failed.text
     people.org.change()
-    people.run("rita", "request --reapprove --yes")
+    people.run("rita", "request widget@1.0 --yes")
     assert "You have already requested" in people.run("rita", REQUEST).text
     assert people.link.artifacts == {DIGEST: GOOD}
 

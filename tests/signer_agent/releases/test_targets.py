@@ -72,17 +72,13 @@ def test_a_requester_who_approves_sees_the_targets_that_would_get_the_release(pe
 
 
 @pytest.mark.slow
-def test_a_renewal_names_the_targets_and_is_refused_after_they_change(people: CliOrg) -> None:
+def test_the_review_of_a_repeated_request_names_the_new_targets(people: CliOrg) -> None:
     people.run("rita", REQUEST)
     people.run("alice", "approve widget@1.0 --yes")
-    people.org.change()
-    people.run("rita", "request --reapprove --yes")
-    assert PROMPT in people.run("alice", "approve --reapprove --yes").text
     people.org.change(**with_targets(replace(PYPI, location="pypi:other")))
-    people.run("rita", "request --reapprove --yes")
-    refused = people.refused("alice", "approve --reapprove --yes")
-    assert "The new policy changes where the release is published" in refused.text
-    assert "(pypi:other)" in people.run("alice", "approve widget@1.0 --yes").text
+    people.run("rita", "request widget@1.0 --yes")
+
+    assert "(pypi:other)" in people.run("alice", "approve", "yes").text
 
 
 @pytest.mark.slow

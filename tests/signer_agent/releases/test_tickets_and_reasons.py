@@ -54,7 +54,7 @@ def test_a_reapproval_keeps_the_ticket(people: CliOrg) -> None:
     org, head = people.org, people.org.state.witness_state.head
     org.release(by="alice dan", notes=RequestNotes(deadline=org.now + HOUR, ticket="CHG-1").to_json())
     revoke_dan(org, head)
-    people.run("rita", "request --reapprove --yes")
+    people.run("rita", "request widget@1.0 --yes")
     assert tickets(people) == ["CHG-1", "CHG-1"]
 
 
