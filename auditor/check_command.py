@@ -21,7 +21,7 @@ from auditor.log_source import (
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.split_views import check_split_view_proofs
 from auditor.pack import find_pack_differences, read_manifest
-from auditor.queries.summary import exit_code_for_gaps, summarize, summary_json
+from auditor.queries.summary import exit_code_for_gaps, list_limits, summarize, summary_json
 from auditor.screens import CHANGED_PACK, draw_coverage, draw_limits, draw_pack_differences, draw_summary
 from quorumseal.errors import ExitCode
 from quorumseal.record.severity import Severity
@@ -73,6 +73,7 @@ def run(options: Options) -> int:
             draw_pack_differences(screen, differences)
         draw_summary(screen, summary, audit, source)
         draw_coverage(screen, audit, at=datetime.now(UTC))
+        limits = list_limits(audit)
     # Repeat this message, because the first line may have scrolled away and exceptions share the exit code.
     if differences:
         screen.say(Severity.CRITICAL, CHANGED_PACK)
@@ -81,7 +82,7 @@ def run(options: Options) -> int:
     if is_consistent:
         others = names_text(map(shell_quote, options.against))
         screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log.")
-    draw_limits(screen)
+    draw_limits(screen, limits)
     screen.line()
     if audit.split_views:
         against = "".join(f" --against {shell_quote(path)}" for path in options.against)

@@ -8,7 +8,7 @@ from typing import Final
 from auditor.log_source import LogSource
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
-from auditor.queries.summary import LIMITS, AuditSummary, find_gaps, verdict_of
+from auditor.queries.summary import AuditSummary, find_gaps, verdict_of
 from quorumseal.audit.rows import AuditRow
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
@@ -72,10 +72,10 @@ def draw_coverage(screen: Screen, audit: AuditContext, *, at: datetime) -> None:
     screen.say(Severity.FACT, f"The audit ends at {last_entry}; {witnessed}.")
 
 
-def draw_limits(screen: Screen) -> None:
+def draw_limits(screen: Screen, limits: Iterable[str]) -> None:
     """Print the questions that an audit of the log can never answer."""
     screen.say(Severity.UNKNOWN, "The log alone cannot show:")
-    for limit in LIMITS:
+    for limit in limits:
         screen.item("-", limit)
 
 

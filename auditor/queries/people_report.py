@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The query for who had which roles, and when."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from datetime import datetime
+from typing import Final
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.replay import signed_by
@@ -10,9 +11,11 @@ from quorumseal.audit.formatting import signers_of
 from quorumseal.audit.rows import AuditRow
 from quorumseal.frozen import Frozen
 from quorumseal.replay.policy_lookup import LoggedPolicy
-from quorumseal.statements.policy_settings import EVERYONE
+from quorumseal.statements.policy_settings import EVERYONE, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import day_text
+
+_HOLDER_LIMIT: Final = "The log does not record which releases this key share holder has signed."
 
 
 class RoleAssignment(Frozen):
@@ -36,11 +39,22 @@ def list_people(audit: AuditContext) -> Iterator[AuditRow]:
         ]
         since = {assignment: since.get(assignment, at) for assignment in assignments}
     spans += [(assignment, start, None) for assignment, start in since.items()]
+
+    holders = _list_holders(audit)
     for assignment, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
         if audit.period.overlaps(start, end):
             times = [stored.entry.at for stored in audit.store.find(signed_by(assignment.name), newest=1)]
             times += filter(None, [signed_policy_at.get(assignment.name)])
-            yield _describe(assignment, start, end, max(times, default=None))
+            yield _describe(assignment, start, end, max(times, default=None), holders)
+
+
+def _list_holders(audit: AuditContext) -> set[str]:
+    """Return everyone whom any policy has listed with a share of a threshold key."""
+    holders = set[str]()
+    for logged in audit.policies():
+        for key in threshold_keys_of(logged.policy).values():
+            holders |= key.holders
+    return holders
 
 
 def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
@@ -54,17 +68,28 @@ def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
 
 
 def _describe(
-    assignment: RoleAssignment, start: datetime, end: datetime | None, last: datetime | None
+    assignment: RoleAssignment,
+    start: datetime,
+    end: datetime | None,
+    last: datetime | None,
+    holders: Set[str],
 ) -> AuditRow:
     roles = [role for role in assignment.roles if role != EVERYONE]
     roles += ["policy administrator"] if assignment.is_administrator else []
     who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
     noun = "roles" if len(roles) > 1 else "role"
     what = f"the {noun} {names_text(roles, limit=len(roles))}" if roles else "no role"
-    signed = f"last signed on {day_text(last)}" if last else "has not signed anything"
+
+    # Cosignatures and threshold signatures are not statements, so a busy machine can have no date.
+    if last:
+        signed = f"last signed a statement or policy on {day_text(last)}"
+    else:
+        signed = "signed no statement or policy in this log"
+
     return AuditRow(
         at=start,
         message=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",
+        details=(_HOLDER_LIMIT,) if assignment.name in holders else (),
         cells={
             "name": assignment.name,
             "machine": assignment.is_machine,

@@ -9,7 +9,7 @@ from contextlib import closing
 from datetime import UTC, datetime
 from typing import Final
 
-from coordinator.commands import release_pipeline
+from coordinator.commands import key_holders, release_pipeline
 from coordinator.commands.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
 from coordinator.commands.new_data_dir import (
     JOB_KEY,
@@ -32,12 +32,12 @@ from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
+from quorumseal.policy.policy_config import PolicyConfig
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_warnings import find_unused_roles
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.addresses import is_loopback
 from quorumseal.rpc.invitations import Invitation
-from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -58,7 +58,11 @@ To release from CI to a registry, replace --address with options like these:
 
 Each ID is the number by which GitHub or GitLab identifies the repository or
 the account. Repeat --account for each person who may push release tags. If
-the repository is on a self-managed GitLab, add --gitlab."""
+the repository is on a self-managed GitLab, add --gitlab.
+
+For a threshold release key, also name one server for each role:
+
+    --holder eng-1 --holder sec-1 --holder rel-1"""
 _SET_SOURCE: Final = (
     "Before you commit the workflow, set its SOURCE to your own copy of the Quorumseal repository. "
     "Quorumseal is not on PyPI yet, so a package with that name could be anyone's."
@@ -73,7 +77,9 @@ _WITHOUT_STATUS_URL: Final = (
 )
 
 
-class Options(CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions):
+class Options(
+    CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions, key_holders.HolderOptions
+):
     """The options of ``quorumseal coordinator init``."""
 
     organization: str
@@ -101,6 +107,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="an initial signer and their comma-separated roles (repeatable)",
     )
     parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
+    key_holders.add_holder_options(parser)
     release_pipeline.add_pipeline_options(parser)
     add_layout_options(parser)
     add_directory_option(parser)
@@ -138,7 +145,7 @@ def run(options: Options) -> int:
             {"done": True, **places, "invitations": lines, "workflows": workflows, "warnings": warnings}
         )
     else:
-        _draw(settings, policy, invitations, workflows, warnings)
+        _draw(settings, config, invitations, workflows, warnings)
     return ExitCode.DONE
 
 
@@ -155,7 +162,15 @@ def _service_settings(options: Options) -> Iterator[str]:
 
 
 def _choose_policy_file(options: Options) -> str:
-    drafting = options.product, options.signer, options.job, options.account, options.publisher
+    drafting = (
+        options.product,
+        options.signer,
+        options.job,
+        options.account,
+        options.publisher,
+        options.holder,
+        options.holders_as_witnesses,
+    )
     if options.policy is not None and not any(drafting):
         return read_policy_file(options.policy)
     if options.policy is not None or not (options.product and options.signer):
@@ -167,7 +182,16 @@ def _choose_policy_file(options: Options) -> str:
         roles_of[name] |= roles
     products = list(dict.fromkeys(options.product))
     settings = release_pipeline.suggest_settings(options, products)
-    return suggest_policy_file(options.organization, products, roles_of, settings)
+    key_holders.check_holder_options(options, roles_of, settings)
+
+    return suggest_policy_file(
+        options.organization,
+        products,
+        roles_of,
+        settings,
+        holders=frozenset(options.holder),
+        holders_as_witnesses=options.holders_as_witnesses,
+    )
 
 
 def _read_signer(text: str) -> tuple[str, set[str]]:
@@ -179,11 +203,12 @@ def _read_signer(text: str) -> tuple[str, set[str]]:
 
 def _draw(
     settings: CoordinatorSettings,
-    policy: PolicySettings,
+    config: PolicyConfig,
     invitations: Mapping[str, Invitation],
     workflows: Mapping[str, str],
     warnings: list[str],
 ) -> None:
+    policy = config.settings
     screen, directory = Screen(sys.stdout), settings.directory
     name, path = settings.organization, shell_quote(str(directory.path))
     screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
@@ -198,10 +223,13 @@ def _draw(
         screen.say(Severity.WAITING, _SET_SOURCE)
     screen.line()
     screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
-    people = (line for name, line in invitations.items() if name not in policy.publishers)
+    holders = key_holders.select_invitations(config, invitations)
+    servers = policy.publishers | holders.keys()
+    people = (line for name, line in invitations.items() if name not in servers)
     draw_invitations(screen, people, "join")
     for name in sorted(policy.publishers & invitations.keys()):
         screen.line("This one is for a separate server, which will have your registry credentials.")
         draw_invitations(screen, [invitations[name]], "join --no-passphrase")
+    key_holders.draw_holders(screen, config, holders)
     screen.line()
     screen.command("Start the coordinator before they join:", directory.command("coordinator run"))

@@ -49,6 +49,11 @@ class UnacceptedChanges(Frozen):
         return bool(self.approvers or self.rule or self.terms)
 
 
+def holder_machines_of(policy: Policy) -> frozenset[str]:
+    """Return the machine signers that have the role ``holders``, whether or not a key lists them yet."""
+    return frozenset(signer.name for signer in policy.signers if signer.machine and HOLDERS in signer.roles)
+
+
 def find_unaccepted(policies: Sequence[Policy], active: Policy, product: str) -> UnacceptedChanges:
     """Compare the active policy with what a holder counts now.
 

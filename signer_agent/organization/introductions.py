@@ -36,6 +36,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.invitations import Invitation, certificate_fingerprint, read_invitation
 from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.statements.policy_settings import threshold_keys_of
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
@@ -98,6 +99,8 @@ def draw_reply(screen: Screen, reply: Reply, state: LogState) -> None:
     )
     screen.command("", str(reply))
     screen.line("In a call, you can instead read them the 50 digits after your name.")
+    if threshold_keys_of(state.policy):
+        screen.line("If you will approve releases, also send it to the operator of each key share holder.")
 
 
 def own_replies(agent: Agent) -> set[Reply]:

@@ -18,15 +18,16 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.messages.formatting import all_of, format_log_verification_code
-from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint
 from quorumseal.policy.key_confirmation import Reply
 from quorumseal.policy.policy_edits import PolicyEditOptions
 from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.threshold_keys import holder_machines_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.rules.proposals import Proposal
-from quorumseal.statements.policy_settings import PolicySettings
+from quorumseal.statements.policy_settings import PolicySettings, threshold_keys_of
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -279,9 +280,19 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
         screen.command(f"To publish, add {all_of(tables)} to:", file)
         screen.command("Then start the agent, and keep it running:", agent.home.command("agent run"))
         return
+
+    holders = holder_machines_of(state.policy)
+    if name in holders:
+        _draw_holder(agent, state, screen, product)
+        return
+
     if len(state.policy.lineage) > 1:  # The organization is not new, so its users have a trust file.
         screen.command("To see the releases that are waiting for you:", agent.home.command("list"))
         return
+
+    if holders:
+        label = f"The operators of {all_of(holders)} will check your keys. Send each this line yourself:"
+        screen.command(label, str(Reply(name, joint_fingerprint(*own_keys(agent)))))
     screen.command(
         "Give your users a trust file through a channel that is separate from your downloads. To create it:",
         agent.home.command("policy show --trust trust.json"),
@@ -293,6 +304,20 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
         screen.command(label, "git tag v1.0 && git push origin HEAD v1.0")
     else:
         screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
+
+
+def _draw_holder(agent: Agent, state: LogState, screen: Screen, product: str) -> None:
+    """Tell a holder's operator how to start signing."""
+    home = agent.home
+    if not home.is_running:
+        screen.command("Start the agent, and keep it running in the background:", home.command("agent run"))
+
+    keys = threshold_keys_of(state.policy).values()
+    if any(agent.settings.name in key.holders for key in keys):
+        screen.command("To review what this holder signs:", home.command("release-key accept"))
+    else:
+        command = home.command(f"release-key share --product {product} --backup {product}.share")
+        screen.command("To create this holder's share of the release key:", command)
 
 
 def _draw_unlisted_signer(

@@ -38,6 +38,7 @@ from quorumseal.policy.proposal_review import (
 )
 from quorumseal.policy.report_types import PolicyChange
 from quorumseal.policy.retirement import is_retirement
+from quorumseal.policy.threshold_keys import find_holder_effects
 from quorumseal.record.severity import Severity
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_state import LogState
@@ -387,6 +388,8 @@ def _draw_adopted(
     if proposal.root is not None:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", trust_update_command("trust.json", status_url))
+    if any(find_holder_effects(before.policy, proposal.policy)):
+        screen.command("Ask the operator of each key share holder to run:", "quorumseal release-key accept")
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:

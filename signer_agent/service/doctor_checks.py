@@ -25,7 +25,8 @@ from quorumseal.messages.formatting import fill_template, unconfirmed_texts
 from quorumseal.messages.policy_warnings import ADD_ACCOUNT_HINT, JOB_WITHOUT_ACCOUNT
 from quorumseal.platforms.files import find_directory_fix
 from quorumseal.platforms.support import check_unix
-from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint
+from quorumseal.policy.key_confirmation import Reply
 from quorumseal.policy.policy_warnings import RENEWAL_NOTICE, find_jobs_without_account
 from quorumseal.policy.threshold_keys import find_unaccepted
 from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys
@@ -133,6 +134,9 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
         )
     else:
         yield passed_check(f"The policy lists your key {fingerprint(key)} for {settings.name}")
+        if threshold_keys_of(agent.state.policy):
+            line = Reply(settings.name, joint_fingerprint(key, Key.of(agent.agent_key.public)))
+            yield passed_check(f"Key share holders see that key and your agent key together as {line}")
     if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:
         next_step = 'Ask the policy administrators to run "quorumseal policy sign".'
         yield warning("The policy does not list your next key yet", next_step)

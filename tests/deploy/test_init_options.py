@@ -15,6 +15,7 @@ pytestmark = pytest.mark.slow
 INIT = "coordinator init acme --product widget --signer alice=engineering --signer bob=security"
 PUBLISHER = "--publisher 'pypi:widget https://pypi.acme.example/simple'"
 JOB = "--job github.com/acme/widget=456789 --account alice=583231"
+HOLDERS = "--holder eng-1 --holder sec-1 --holder rel-1"
 
 
 def read_toml(team: ProcessOrg, name: str) -> dict[str, Any]:
@@ -56,6 +57,33 @@ def test_a_publisher_gets_an_invitation_and_a_target(
     delivery = {"publisher": "publisher", "break_glass": True}
     assert target == {"product": "widget", "files": files, "location": location, **delivery}
     assert policy["witnesses"]["members"] == ["alice", "bob", "publisher"]
+
+
+def test_holders_are_invited_as_servers_and_are_not_witnesses_by_default(team: ProcessOrg) -> None:
+    shown = team.run(OPERATOR, f"{INIT} {PUBLISHER} {HOLDERS}").text
+
+    for_others, _, for_holders = shown.partition("These are for the key share holders.")
+    assert "sec-1@acme@" not in for_others
+    assert for_holders.count("-1@acme@") == 3
+    assert "quorumseal join --no-passphrase" in for_holders
+    assert "The only witnesses" not in shown
+
+    policy = read_toml(team, "policy.toml")
+    assert policy["machines"]["sec-1"] == ["holders"]
+    assert policy["witnesses"] == {"members": ["alice", "bob", "publisher"], "threshold": 1}
+
+
+def test_init_says_what_depends_on_holders_that_are_witnesses(team: ProcessOrg) -> None:
+    shown = team.run(OPERATOR, f"{INIT} {PUBLISHER} {HOLDERS} --holders-as-witnesses").text
+
+    assert "wait unless 2 of them are running" in shown
+    assert read_toml(team, "policy.toml")["witnesses"]["members"] == ["eng-1", "rel-1", "sec-1"]
+
+
+@pytest.mark.parametrize("options", [HOLDERS, "--holders-as-witnesses"])
+def test_a_policy_file_cannot_be_combined_with_holders(team: ProcessOrg, options: str) -> None:
+    refused = team.run(OPERATOR, f"coordinator init acme --policy policy.toml {options}", exit_code=2)
+    assert "--policy alone" in refused.text
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="the GitHub workflow, for lack of actionlint")
@@ -105,6 +133,12 @@ def test_a_repository_on_a_self_managed_gitlab_gets_a_gitlab_job(team: ProcessOr
         ("--publisher 'npm:widget https://team:secret@npm.acme.example'", "without credentials"),
         (f"{PUBLISHER} --product gadget", "allow one --product"),
         (f"{PUBLISHER} --signer publisher=release", "under both [people] and [machines]"),
+        ("--holder eng-1 --holder eng-1", "needs 2 to 10 holders"),
+        ("--holder eng-1 --holder sec-1 --holders-as-witnesses", "at least 3 holders"),
+        (f"{HOLDERS} --holder alice", "already has the name alice"),
+        (f"{HOLDERS} {PUBLISHER} --holder publisher", "already has the name publisher"),
+        (f"{HOLDERS} {JOB} --holder pipelines", "already has the name pipelines"),
+        (f"{HOLDERS} --signer carol=holders", "The role holders is reserved"),
     ],
 )
 def test_invalid_options_create_nothing(team: ProcessOrg, options: str, message: str) -> None:

@@ -3,12 +3,13 @@
 
 import re
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from tests.docs.guide import Example, Guide, RunningExample
-from tests.harness.process_org import ProcessOrg, free_address
-from tests.harness.threshold_org import ThresholdOrg
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
+from tests.harness.threshold_org import PASSPHRASE, ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.signer_agent.publisher.harness import require
 
@@ -85,7 +86,65 @@ def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team
     guide.check_all_ran()
 
 
-def test_a_key_is_created_and_signs_again_after_a_holders_computer_is_replaced(team: ProcessOrg) -> None:
+def last_command(printed: str) -> str:
+    """Return the arguments of the command with which a screen ends."""
+    _, program, arguments = printed.strip().splitlines()[-1].partition("quorumseal ")
+    assert program, printed
+    return arguments
+
+
+@pytest.mark.parametrize("witnesses", ["", "--holders-as-witnesses"])
+def test_holders_join_with_the_initial_signers_and_each_screen_leads_to_the_next_step(
+    team: ProcessOrg, witnesses: str
+) -> None:
+    page = "how-to/threshold-key.md#Create the key"
+    guide = Guide(page, team)
+    org = ThresholdOrg(team)
+
+    invited = guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address} {witnesses}")
+    assert last_command(invited) == "coordinator run"
+    coordinator = guide.start(OPERATOR, "quorumseal coordinator run")
+    eventually(lambda: "can now join" in coordinator.printed)
+
+    invitations = {name: line for line, name in re.findall(r"((\S+)@acme@\S+)", invited)}
+    with ThreadPoolExecutor(len(invitations)) as terminals:
+        joining = {}
+        for name, invitation in invitations.items():
+            running = Guide(page, team).start(name, "quorumseal join")
+            joining[name] = terminals.submit(answer, running, invitation, "yes")
+    joined = {name: screen.result() for name, screen in joining.items()}
+
+    for name in org.holders:
+        assert "quorumseal agent run" in joined[name]
+        org.start(name)
+
+        assert f"quorumseal {last_command(joined[name])}\n" in guide.text
+        (team.computer(name) / "passphrase").write_text(f"the passphrase of {name}\n")
+        shared = Guide(page, team).run(name, "quorumseal release-key share", add=PASSPHRASE)
+        assert "quorumseal release-key create --product widget" in shared
+        assert last_command(shared) == "release-key accept"
+        guide.values[f"{name}:..."] = re.findall(rf"{name}:\S+", shared)[0]
+
+    proposed = answer(guide.start("alice", "quorumseal release-key create"), "yes")
+    adopted = answer(RunningExample(team, "bob", Example(f"quorumseal {last_command(proposed)}")), "yes")
+    assert last_command(adopted) == "release-key accept"
+
+    sent_lines = {name: re.findall(rf"{name}/\d\S+", joined[name])[0] for name in THREE}
+    for name in org.holders:
+        accepted = Guide(page, team).run(name, "quorumseal release-key accept")
+        assert all(line in accepted for line in sent_lines.values())
+    assert sent_lines["bob"] in team.run("bob", "doctor", exit_code=None).text
+    assert last_command(team.run("sec-1", "join").out) == "release-key accept"
+
+    assert (org.public_keys() / "acme.asc").exists()
+    team.release("1.0")
+    assert (org.signatures("1.0") / "SHA256SUMS.asc").exists()
+
+    # Each holder ran these from its own copy of the page.
+    guide.check_all_ran("quorumseal join", "quorumseal release-key share", "quorumseal release-key accept")
+
+
+def test_holders_are_added_later_and_sign_again_after_a_computer_is_replaced(team: ProcessOrg) -> None:
     guide, org = Guide("how-to/threshold-key.md", team.create_organization()), ThresholdOrg(team)
     passphrase = team.directory / "passphrase"
     passphrase.write_text("the passphrase of sec-1\n")
@@ -124,4 +183,6 @@ def test_a_key_is_created_and_signs_again_after_a_holders_computer_is_replaced(t
     assert (team.computer("sec-1") / ".quorumseal/public-keys/widget/acme.asc").read_bytes() == published
     team.release("1.0")
     assert (org.signatures("1.0") / "SHA256SUMS.asc").exists()
-    guide.check_all_ran("quorumseal join")  # It ran twice above.
+
+    # The previous test creates the coordinator, and "join" ran twice above.
+    guide.check_all_ran("quorumseal coordinator init", "quorumseal coordinator run", "quorumseal join")

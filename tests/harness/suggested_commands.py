@@ -19,6 +19,7 @@ from quorumseal.cli.main import make_parser
 from quorumseal.errors import UserFacingError
 
 PLACEHOLDERS: Final = {
+    "LINE": "sec-1:" + "A" * 128,
     "DATE": "2027-01-04",
     "ID": "0123456789ab",
     "NAME": "alice",

@@ -10,10 +10,11 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.messages.first_policy import describe_first_policy
-from quorumseal.policy.bootstrap import draft_first_policy
+from quorumseal.policy.bootstrap import draft_first_policy, suggest_policy_file
 from quorumseal.policy.defaults import suggest_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.policy.proposal_checks import check_first_policy
+from quorumseal.policy.threshold_keys import holder_machines_of
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import (
@@ -187,3 +188,20 @@ def test_a_coordinator_cannot_hide_a_change_to_any_field_of_a_default_policy() -
             (unseen if summary(proposal) == shown else seen).add(path)
     assert unseen == {"policy.log.key.public", "policy.log.origin"}, "these are the coordinator's own"
     assert {"policy.rules.veto", "policy.rules.quorum.threshold", "policy.log.witnesses"} <= seen
+
+
+@pytest.mark.parametrize(("count", "as_witnesses", "threshold"), [(3, False, 1), (3, True, 2), (4, True, 3)])
+def test_the_summary_shows_the_holders_and_whether_they_replace_the_witnesses(
+    count: int, as_witnesses: bool, threshold: int
+) -> None:
+    holders = frozenset(f"holder-{number}" for number in range(count))
+    file = suggest_policy_file("acme", ["widget"], THREE, holders=holders, holders_as_witnesses=as_witnesses)
+    enrollments = [enrollment(name) for name in (*THREE, *holders)]
+
+    proposal = draft_first_policy(file, enrollments, origin="acme/1", log_key=key("log"), at=START)
+
+    assert holder_machines_of(proposal.policy) == holders
+    assert proposal.policy.log.threshold == threshold
+    rows = summary(proposal)
+    assert "holder-0" in str(rows)
+    assert ("Witnesses" in dict(rows)) == as_witnesses

@@ -15,10 +15,13 @@ from typing import Final
 from quorumseal.cli.options import HomeOption, add_home_option, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.kernel.policy import Action, Rule
+from quorumseal.kernel.policy import Action, Policy, Rule
+from quorumseal.kernel.signers import load_key
 from quorumseal.messages.formatting import all_of, key_text, rule_text
 from quorumseal.messages.holders import HoldersAwaitedError
-from quorumseal.policy.fingerprints import read_fingerprint
+from quorumseal.policy.fingerprints import joint_fingerprint, read_fingerprint
+from quorumseal.policy.key_confirmation import Reply
+from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.threshold_keys import UnacceptedChanges, check_threshold_key, find_unaccepted
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.signatures import open_public_files
@@ -51,6 +54,10 @@ the key, it also writes the public key files for your users.
 Never run this command on a schedule. Doing so would let the administrators
 have anything signed."""
 _PUBLIC_KEYS: Final = "public-keys"
+_CHECK_KEYS: Final = (
+    'Compare each number with the newest line that its owner sent you directly, from "join" or "key rotate". '
+    'If you have no recent line, call the owner, who sees it with "quorumseal doctor". Accept no other key.'
+)
 
 
 class Options(HomeOption, YesOption):
@@ -179,12 +186,20 @@ def _draw_changes(changes: UnacceptedChanges, rules: list[Rule | None], agent: A
     for approver in sorted(changes.approvers, key=lambda found: (found.role, found.name, found.key.id)):
         who = f"The machine signer {approver.name}" if approver.is_machine else approver.name
         screen.say(Severity.FACT, f"{who} approves for {approver.role} with the key", indent=GAP)
-        screen.add(key_text(approver.key), indent=GAP)
+        screen.add(_identify(approver, agent.state.policy), indent=GAP)
         for warning in _describe_past(approver, agent.history):
             screen.say(Severity.WARNING, warning, indent=2 * GAP)
     if changes.approvers:
-        advice = 'Check each key with its owner, who sees it with "quorumseal doctor". Accept no other key.'
-        screen.say(Severity.UNKNOWN, advice, indent=GAP)
+        screen.say(Severity.UNKNOWN, _CHECK_KEYS, indent=GAP)
+
+
+def _identify(approver: Approver, policy: Policy) -> str:
+    """Return the start of the line that a key's owner sent, which covers that key and their agent key."""
+    agent_key = keyring_of(policy).agents.get(approver.name)
+    if agent_key is None or load_key(approver.key) is None:
+        return key_text(approver.key)  # No agent can have printed a line for this key.
+
+    return str(Reply(approver.name, joint_fingerprint(approver.key, agent_key)))
 
 
 def _describe_past(approver: Approver, history: LogHistory) -> Iterator[str]:

@@ -97,6 +97,10 @@ def run(options: Options) -> int:
         screen.command("To start signing again:", home.command("release-key accept"))
     else:
         screen.command("Send this line, which is not secret, to a policy administrator:", line)
+        screen.command(
+            "The administrator runs this, with one --share for each holder's line:",
+            f"quorumseal release-key create --product {share.product} --share LINE",
+        )
         screen.command("When the policy lists the key, run:", home.command("release-key accept"))
     return ExitCode.DONE
 

@@ -15,7 +15,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.messages.formatting import format_verification_code, key_text
-from quorumseal.policy.fingerprints import read_fingerprint
+from quorumseal.policy.fingerprints import joint_fingerprint, read_fingerprint
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.proposals import sign_proposal
 from quorumseal.statements.policy_settings import PublicShare
@@ -358,7 +358,8 @@ def test_the_first_accept_shows_the_key_the_rule_and_every_approver_but_no_passk
     )
     assert "Requires" in text
     for name, role in APPROVERS.items():
-        assert f"{name} approves for {role} with the key {key_text(key(name))}" in text
+        sent = joint_fingerprint(key(name), key(f"{name}/witness"))
+        assert f"{name} approves for {role} with the key {name}/{sent}" in text
     assert text.count("approves for") == len(APPROVERS)
     assert "replaces the current key" not in text
     assert new_site.refusals(None) == {None, "share.unaccepted key"}
@@ -401,6 +402,22 @@ def test_a_later_accept_shows_only_what_would_newly_count(
     assert shown in text
     assert "alice approves" not in text
     assert "nothing new to accept" in site.cli.run("sec-1", ACCEPT).text
+
+
+def test_an_outsiders_key_next_to_a_genuine_agent_key_does_not_match_the_owners_line(
+    site: HolderHarness,
+) -> None:
+    site.org.put(replace(signer("bea", "security"), keys=(key("mallory"),)))
+
+    text = refused(site, ACCEPT, "no").text
+
+    assert "bea approves for security with the key bea/" in text
+    assert joint_fingerprint(key("bea"), key("bea/witness")) not in text
+
+
+def test_accept_shows_the_key_of_an_approver_who_has_no_agent(site: HolderHarness) -> None:
+    site.org.put(signer("ben", "security"))
+    assert key_text(key("ben")) in refused(site, ACCEPT, "no").text
 
 
 def test_accept_warns_of_a_key_that_was_once_blocked(site: HolderHarness) -> None:
