@@ -75,11 +75,6 @@ NOTICE_TEMPLATES: Final = {
     "Retired versions, starting with the newest: {versions:and}.",
     "older_kept": "Of the earlier releases of {product}, only these stay valid: {versions:and}.",
     "no_older_kept": "No earlier release of {product} stays valid.",
-    "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",
-    "requests_ended": "The new policy ends the request for {releases:releases}, which cannot be resumed. "
-    "Someone must then make a new request, and collect all approvals again.",
-    "emergencies_ended": "The new policy ends the emergency request for {releases:releases}. Someone must "
-    'then run "quorumseal break-glass" again, and collect its approvals again.',
     "no_spare_administrator": "No administrator is left to spare. If {names:or} leaves or loses their "
     "keys, the policy can never be changed again.",
     "absence_not_covered": "A regular release of {products:products} is not possible if {names:or} is "

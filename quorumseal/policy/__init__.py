@@ -16,7 +16,8 @@ A proposal passes through this package in four steps:
 3. ``proposal_checks`` validates the proposal on each signer's own computer. It relies on a ``PolicyContext``,
    which is built from that signer's verified copy of the log, and never on the coordinator's claims.
 4. ``proposal_review`` collects what the signer needs to know before signing: the ``policy_diff``, the
-   consequences of the change, and any new ``policy_warnings``.
+   consequences of the change, and any new ``policy_warnings``. ``work_forecast`` adds what would become of
+   unfinished work.
 
 The results are facts (``PolicyChange``, ``PolicyNotice``, and ``PolicyError``), which
 ``quorumseal.messages`` turns into sentences. This package does not read the clock, use private keys, or

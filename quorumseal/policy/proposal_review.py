@@ -43,7 +43,7 @@ class ProposalReview(Frozen):
 
     differences: tuple[PolicyChange, ...]
     consequences: tuple[PolicyNotice, ...]
-    """Expected effects of adopting the proposal, such as the interruption of open requests."""
+    """Expected effects of adopting the proposal, such as the start of a new log."""
     warnings: tuple[PolicyNotice, ...]
     unknowns: tuple[PolicyNotice, ...]
     """Questions that Quorumseal cannot answer, so the signer has to ask another person."""
@@ -71,10 +71,6 @@ def review_change(
     root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
-    ended = _open_releases(proposal, context, can_resume=False)
-    urgent = {
-        own.release for own in state.open_ceremonies.values() if own.request.action is Action.BREAK_GLASS
-    }
     absences = [*_warn_of_absences(state.policy, policy)]
     existing_warnings = find_warnings(state.root, state.policy, at=at)
     existing_warnings += [replace(absence, kind="indispensable_approvers") for absence in absences]
@@ -100,8 +96,6 @@ def review_change(
             *_warn_of_lost_hybrid_keys(root, policy, state),
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
             *find_release_key_warnings(state.policy, policy),
-            *([notice("requests_ended", releases=ended)] if ended else []),
-            *([notice("emergencies_ended", releases=sorted(urgent))] if urgent else []),
             *absences,
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
             *([notice("no_spare_administrator", names=necessary)] if leaves_no_spare else []),
@@ -279,12 +273,6 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
         yield notice("new_log_retires", inherited=inherited, retired=len(context.outcomes) - inherited)
     elif proposal.policy.log.origin != state.policy.log.origin:
         yield notice("new_log", inherited=inherited)
-    if releases := _open_releases(proposal, context, can_resume=True):
-        yield notice("requests_interrupted", releases=releases)
-
-
-def _open_releases(proposal: Proposal, context: PolicyContext, *, can_resume: bool) -> list[str]:
-    return sorted({ceremony.release for ceremony in context.state.open_ceremonies.values() if can_resume})
 
 
 def _warn_of_absences(old: Policy, new: Policy) -> Iterator[PolicyNotice]:

@@ -29,7 +29,7 @@ from quorumseal.kernel.witness_checks import (
     append,
     open_witness_state,
 )
-from quorumseal.proofs.log.merkle import Frontier
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Digest, Hash
@@ -55,6 +55,7 @@ from quorumseal.replay.policy_lookup import (
     find_first_position,
     listings_of,
     load_policy,
+    read_policy,
     read_root,
 )
 from quorumseal.replay.seals import has_seal, is_cosignature, is_effective, seal_at
@@ -254,6 +255,20 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
             return StagedEntry(state=state, entry=entry, labels=(index_keys.STATUSES,))
         case _:
             return StagedEntry(state=state, entry=entry, labels=())
+
+
+def stage_unsigned_policy(state: LogState, entry: Entry) -> StagedEntry:
+    """Compute the state after a policy entry WITHOUT verifying the entry. Use this only for a forecast."""
+    body = read_body(entry, PolicyEntryBody)
+    policy = read_policy(body.signed.policy.payload)
+
+    old = state.witness_state
+    if policy.log.origin != old.policy.log.origin:
+        old = replace(old, tree=Frontier(), outcomes=body.inherited, head=policy.seen)
+
+    tree, _ = old.tree.extend([leaf_hash(entry.data)])
+    new = replace(old, policy=policy, tree=tree, at=entry.at, open={}, settled=old.head)
+    return _stage_policy(state, new, entry)
 
 
 def _check_new_log(new: WitnessState, old: LogState, history: LogHistory) -> None:

@@ -5,6 +5,7 @@ Every change to an existing policy is signed in ``show_and_sign``. Having a sing
 proposal that gets signed is the one that was displayed.
 """
 
+from signer_agent.organization.affected_work import draw_duties, draw_routine_effects, draw_serious_effects, read_effects
 from argparse import ArgumentParser, ArgumentTypeError
 from base64 import b32encode
 from collections.abc import Sequence, Set
@@ -194,11 +195,10 @@ def show_and_sign(
     if review.signed_by:
         verb = "have" if review.signed_by[1:] else "has"
         question += f" {all_of(review.signed_by)} {verb} already signed it."
-    # These requests are urgent, so an attacker could propose a harmless change only to interrupt them.
-    for request in (ceremony.request for ceremony in state.open_ceremonies.values()):
-        if request.action is not Action.RELEASE:
-            urgent = f"the open {request.action} request for {request.product}@{request.version}"
-            screen.say(Severity.WARNING, f"This change would end {urgent}. Let it finish first, if you can.")
+
+    # An attacker could propose a harmless change only to interrupt urgent work, so these warnings come first.
+    effects = read_effects(agent, proposal, context)
+    draw_serious_effects(screen, effects)
     screen.say(Severity.WAITING, question)
     renewal = f"Renew the policy, although it already lasts until {expiry_text(proposal.policy.expires)}."
     enrollments = open_enrollments(agent.transport.get_pending(), state)
@@ -206,6 +206,7 @@ def show_and_sign(
         proposal, state, agent.history, enrollments, own_replies(agent), lost=options.new_keys_for
     )
     draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
+    draw_routine_effects(screen, effects)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     draw_marked(screen, Severity.WARNING, notice_texts(warn_of_classical_signatures(proposal, context, own)))
     draw_competing(agent, screen, find_competing(agent, agent.transport.get_pending(), proposal))
@@ -255,7 +256,8 @@ def show_and_sign(
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
-    remember_stop(agent.home, proposal.policy.digest, OwnStop(kind=StopKind.POLICY))
+    stop = OwnStop(kind=StopKind.POLICY, awaits_signatures=bool(awaited_signers(proposal, state)))
+    remember_stop(agent.home, proposal.policy.digest, stop)
     agent.transport.put_proposal(proposal)
     if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
         upload_shipped(agent, shipped, copies[shipped])
@@ -338,7 +340,8 @@ def report_proposal(
         print_json({**answer, **changes, **report.to_json()})
     elif is_adopted:
         report.draw(screen, agent)
-        _draw_adopted(agent, screen, proposal, review, state)
+        _draw_adopted(agent, screen, proposal, review)
+        draw_duties(agent, screen)
     elif is_claimed:
         screen.say(
             Severity.CLAIM, "The coordinator no longer accepts this agent, as the new policy requires."
@@ -375,7 +378,7 @@ def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
 
 
 def _draw_adopted(
-    agent: Agent, screen: Screen, proposal: Proposal, review: ProposalReview, before: LogState
+    agent: Agent, screen: Screen, proposal: Proposal, review: ProposalReview
 ) -> None:
     status_url = status_url_of(agent.state.policy)
     only_adds = all(change.kind in _ADDITIONS and change.weakens for change in review.differences)
