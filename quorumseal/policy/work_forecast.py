@@ -5,7 +5,7 @@ This module has no rules of its own. It appends the proposal to a private view o
 duties (see ``quorumseal.record.duties``) before and after that entry.
 """
 
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from enum import Enum, auto
 from typing import Final
@@ -19,6 +19,7 @@ from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.next_steps import NextStep, PendingAction, UnloggedFacts
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState, RequestRecord, make_record
 from quorumseal.record.unfinished import find_unfinished_versions
+from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import EndReason, ceremonies_of, load_ceremony
 from quorumseal.replay.log_state import stage_unsigned_policy
 from quorumseal.replay.log_store import LogHistory, MemoryStore, StoredEntry
@@ -62,22 +63,28 @@ class WorkEffect(Frozen):
 
 
 def forecast_work(
-    proposal: Proposal, context: PolicyContext, *, unsigned: Set[tuple[str, str]], at: datetime
+    proposal: Proposal, context: PolicyContext, *, unsigned: Iterable[str], at: datetime
 ) -> list[WorkEffect]:
     """Return one effect for each piece of work that a checked proposal would change.
 
-    ``unsigned`` has the products and versions for which the coordinator reports a missing signature.
+    ``unsigned`` has each ``PRODUCT@VERSION`` for which the coordinator reports a missing signature.
     """
+    reported = set()
+    for release in unsigned:
+        product, _, version = release.partition("@")
+        if context.history.find(index_keys.requests(product, version), newest=1):
+            reported.add((product, version))
+
     future = _assume_adopted(proposal, context, at)
-    versions = set(unsigned)
+    versions = set(reported)
     for view in context, future:
         versions.update(find_unfinished_versions(view.state, view.history, at=at))
 
     effects: list[WorkEffect] = []
-    for version in sorted(versions):
-        facts = UnloggedFacts(lacks_signature=version in unsigned)
-        before = _read_record(version, context, facts, at)
-        after = _read_record(version, future, facts, at)
+    for subject in sorted(versions):
+        facts = UnloggedFacts(lacks_signature=subject in reported)
+        before = _read_record(subject, context, facts, at)
+        after = _read_record(subject, future, facts, at)
         effects += _compare_requests(before, after, future)
         effects += _compare_vetoes(before, after, future)
     return effects
@@ -112,18 +119,26 @@ def _assume_adopted(proposal: Proposal, context: PolicyContext, at: datetime) ->
     signed = SignedPolicy(roots=roots, policy=replace(active.policy, payload=proposal.policy_payload))
 
     body = PolicyEntryBody(signed=signed, inherited=proposal.inherited).to_json()
-    entry = Entry(type=EntryType.POLICY, at=truncate_to_milliseconds(at), policy=proposal.policy.digest, body=body)
+    entry = Entry(
+        type=EntryType.POLICY, at=truncate_to_milliseconds(at), policy=proposal.policy.digest, body=body
+    )
 
     history = _PrivateView(context.history)
     state = stage_unsigned_policy(context.state, entry).save(history)
     return PolicyContext(state=state, history=history, stored_before=context.stored_before)
 
 
-def _read_record(version: tuple[str, str], view: PolicyContext, facts: UnloggedFacts, at: datetime) -> ReleaseRecord:
-    return make_record(ceremonies_of(view.history, *version), view.state, view.history, {}, at=at, facts=facts)
+def _read_record(
+    version: tuple[str, str], view: PolicyContext, facts: UnloggedFacts, at: datetime
+) -> ReleaseRecord:
+    return make_record(
+        ceremonies_of(view.history, *version), view.state, view.history, {}, at=at, facts=facts
+    )
 
 
-def _compare_requests(before: ReleaseRecord, after: ReleaseRecord, future: PolicyContext) -> Iterator[WorkEffect]:
+def _compare_requests(
+    before: ReleaseRecord, after: ReleaseRecord, future: PolicyContext
+) -> Iterator[WorkEffect]:
     for requests in _group_by_purpose(before.requests):
         still_open = [request for request in requests if request.is_open]
         old_step = _find_continuation(before, requests)
@@ -178,7 +193,9 @@ def _describe_continuation(step: NextStep, after: ReleaseRecord, *, was_open: bo
     yield WorkEffect(fate=fate, record=after, request=request, step=step)
 
 
-def _describe_end(pending: Sequence[RequestRecord], after: ReleaseRecord, future: PolicyContext) -> Iterator[WorkEffect]:
+def _describe_end(
+    pending: Sequence[RequestRecord], after: ReleaseRecord, future: PolicyContext
+) -> Iterator[WorkEffect]:
     ended = [request for request in pending if request.end_reason is not EndReason.COMMITTED]
     if not ended:
         return
@@ -188,17 +205,23 @@ def _describe_end(pending: Sequence[RequestRecord], after: ReleaseRecord, future
         owners |= load_ceremony(future.history, request.digest).request.requesters
 
     ends_pause = not ended[0].action.releases and not _stays_paused(after, future)
-    yield WorkEffect(fate=Fate.ENDED, record=after, request=ended[0], owners=tuple(sorted(owners)), ends_pause=ends_pause)
+    yield WorkEffect(
+        fate=Fate.ENDED, record=after, request=ended[0], owners=tuple(sorted(owners)), ends_pause=ends_pause
+    )
 
 
-def _compare_vetoes(before: ReleaseRecord, after: ReleaseRecord, future: PolicyContext) -> Iterator[WorkEffect]:
+def _compare_vetoes(
+    before: ReleaseRecord, after: ReleaseRecord, future: PolicyContext
+) -> Iterator[WorkEffect]:
     main = before.request(before.main_request)
     remaining = after.request(main.digest).vetoed_by
     owners = tuple(name for name in main.vetoed_by if name not in remaining)
 
     if owners and after.verdict.state is not ReleaseState.REVOKED:
         ends_pause = not _stays_paused(after, future)
-        yield WorkEffect(fate=Fate.VETO_ENDED, record=after, request=main, owners=owners, ends_pause=ends_pause)
+        yield WorkEffect(
+            fate=Fate.VETO_ENDED, record=after, request=main, owners=owners, ends_pause=ends_pause
+        )
 
 
 def _stays_paused(after: ReleaseRecord, future: PolicyContext) -> bool:

@@ -62,7 +62,12 @@ _LABEL_COLUMNS: Final = len("Requested by")
 
 
 def draw_record(
-    screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False, note: str = ""
+    screen: Screen,
+    record: ReleaseRecord,
+    viewer: Viewer,
+    *,
+    explain: bool = False,
+    note: tuple[Severity, str] | None = None,
 ) -> None:
     """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests.
 
@@ -70,7 +75,7 @@ def draw_record(
     """
     draw_verdict(screen, record, viewer)
     if note:
-        screen.say(Severity.WAITING, note)
+        screen.say(*note)
     main = record.request(record.main_request)
     shown = record.shown_requests
     for request in shown:

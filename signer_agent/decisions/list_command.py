@@ -25,6 +25,7 @@ from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.confirmations import StopReport, examine_stops, newest_stops
 from signer_agent.releases.duties import Duty, duties_of, read_unfinished
 from signer_agent.releases.release_argument import ReleaseId
+from signer_agent.releases.stop_reminder import remind_of_stops
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -151,8 +152,8 @@ def _draw_summary(
     elif not duties:
         screen.say(Severity.FACT, "No requests are waiting for your approval.")
 
-    if unconfirmed := _examine_stops(context).summary:
-        screen.say(Severity.WAITING, unconfirmed)
+    if reminder := remind_of_stops(context.agent):
+        screen.say(*reminder)
 
 
 def _draw_rows(context: CommandContext, records: Sequence[ReleaseRecord], *, has_more: bool) -> None:

@@ -28,7 +28,7 @@ _MAX_SHOWN: Final = 5
 def read_effects(agent: Agent, proposal: Proposal, context: PolicyContext) -> list[WorkEffect]:
     """Return the forecast. A failure is only a warning, because no request may prevent a key's revocation."""
     try:
-        return forecast_work(proposal, context, unsigned=UNSIGNED, at=now())
+        return forecast_work(proposal, context, unsigned=agent.signing_report().unsigned, at=now())
     except QuorumsealError as error:
         agent.warn(f"This change ends all open requests, and its effect on them is unknown ({error.code}).")
         return []

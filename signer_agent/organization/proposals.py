@@ -5,7 +5,6 @@ Every change to an existing policy is signed in ``show_and_sign``. Having a sing
 proposal that gets signed is the one that was displayed.
 """
 
-from signer_agent.organization.affected_work import draw_duties, draw_routine_effects, draw_serious_effects, read_effects
 from argparse import ArgumentParser, ArgumentTypeError
 from base64 import b32encode
 from collections.abc import Sequence, Set
@@ -15,7 +14,6 @@ from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.messages.formatting import all_of, awaited_text, expiry_text, root_text
@@ -60,6 +58,12 @@ from quorumseal.terminal.summary_line import Viewer, status_command
 from quorumseal.terminal.times import time_text
 from quorumseal.verification.trust_context import trust_update_command
 from signer_agent.agent import Agent
+from signer_agent.organization.affected_work import (
+    draw_duties,
+    draw_routine_effects,
+    draw_serious_effects,
+    read_effects,
+)
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.introductions import confirm_new_keys, own_replies
 from signer_agent.organization.key_selection import find_key
@@ -256,7 +260,7 @@ def show_and_sign(
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
-    stop = OwnStop(kind=StopKind.POLICY, awaits_signatures=bool(awaited_signers(proposal, state)))
+    stop = OwnStop(kind=StopKind.POLICY, completes_policy=not awaited_signers(proposal, state))
     remember_stop(agent.home, proposal.policy.digest, stop)
     agent.transport.put_proposal(proposal)
     if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
@@ -377,9 +381,7 @@ def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
     )
 
 
-def _draw_adopted(
-    agent: Agent, screen: Screen, proposal: Proposal, review: ProposalReview
-) -> None:
+def _draw_adopted(agent: Agent, screen: Screen, proposal: Proposal, review: ProposalReview) -> None:
     status_url = status_url_of(agent.state.policy)
     only_adds = all(change.kind in _ADDITIONS and change.weakens for change in review.differences)
     # A renewal has no differences, but users need its status file before the old policy expires.

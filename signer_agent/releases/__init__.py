@@ -6,6 +6,7 @@ the command's output, and uses ``release_argument`` to work out which request th
 ``release_history`` looks up a product's other releases, ``last_reviewed`` remembers which request the signer
 last saw, and ``bundle_download`` downloads and verifies bundles and status files. ``confirmations`` waits
 for a rejection, hold, revocation, or policy to be confirmed, and says who has yet to receive it.
+``stop_reminder`` decides when other screens warn about that.
 
 The screens themselves are drawn by ``quorumseal.terminal``.
 """

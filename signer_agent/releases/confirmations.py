@@ -8,6 +8,7 @@ hosts, which are not in the log. It is the only place that tells a user that a s
 import os
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 
 from quorumseal.errors import ExitCode, exit_code_of
@@ -41,6 +42,7 @@ _PAUSE_SECONDS: Final = 0.1
 """The delay between polls, which prevents a busy loop if the coordinator responds immediately."""
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
+_NEW_POLICY: Final = "the new policy"
 _UNCONFIRMED: Final = "stop.unconfirmed"
 
 
@@ -126,6 +128,9 @@ class StopReport(Frozen, kw_only=True):
     def _missing_text(self, names: frozenset[str]) -> str:
         verb = "have" if len(names) > 1 else "has"
         who = names_text(sorted(names), limit=len(names))
+        if self.subject == _NEW_POLICY and names & self.people:
+            # Those who signed the proposal know the policy, but not yet that the log has it.
+            return f"Not confirmed yet: {who} {verb} not seen the new policy become active."
         return f"Not confirmed yet: {who} {verb} not received {self.subject}."
 
 
@@ -141,10 +146,10 @@ def stops_of(agent: Agent, requests: Iterable[str], signer: str | None = None) -
     return stops
 
 
-def newest_stops(agent: Agent) -> list[StoredEntry]:
+def newest_stops(agent: Agent, *, before: int | None = None) -> list[StoredEntry]:
     """Return the newest policy and the newest stop. Once they are confirmed, so is the whole current log."""
     labels = index_keys.POLICIES, index_keys.STOPS
-    found = (agent.history.find(label, newest=1, before=agent.state.size) for label in labels)
+    found = (agent.history.find(label, newest=1, before=before) for label in labels)
     return [stored for newest in found for stored in newest if stored.position > 0]
 
 
@@ -165,7 +170,9 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
         from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys  # Few commands need this.
 
         keys = fetch_unconfirmed_keys(agent.transport, state)
-        hosts = (_host_text(listed, policy) for listed in policy.release_keys if listed.key in keys)
+        if not keys:
+            _remember_receipts(agent)
+        hosts = (host_text(listed, policy) for listed in policy.release_keys if listed.key in keys)
         found[stop] += [Shortfall(names=frozenset({host}), needed=1) for host in hosts]
     shortfalls = {shortfall for of_stop in found.values() for shortfall in of_stop}
     missing = frozenset(name for shortfall in shortfalls for name in shortfall.names)
@@ -186,6 +193,12 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
             *_witness_cautions(agent, stops),
         ),
     )
+
+
+def _remember_receipts(agent: Agent) -> None:
+    """Note that all signing hosts have the active policy. Without the note, a warning only comes sooner."""
+    with suppress(OSError):
+        agent.home.confirmed_policy_file.write_text(agent.state.policy.digest, encoding="ascii")
 
 
 def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
@@ -284,7 +297,7 @@ def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     if stop.entry.type is EntryType.NOTE:
         return _describe_veto(agent, stop, is_brief=is_brief)
     if stop.entry.ceremony is None:
-        return "the new policy"
+        return _NEW_POLICY
     ceremony = load_ceremony(agent.history, stop.entry.ceremony, before=stop.position + 1)
     if ceremony.is_committed:
         return describe_request(ceremony.request)
@@ -305,7 +318,8 @@ def _describe_veto(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     return f"your veto of {describe_vetoed(veto)}"
 
 
-def _host_text(listed: ReleaseKey, policy: Policy, article: str = "the") -> str:
+def host_text(listed: ReleaseKey, policy: Policy, article: str = "the") -> str:
+    """Return the name under which reports list the signing host of a release key."""
     is_shared = any(key.key == listed.key.id for key in threshold_keys_of(policy).values())
     kind = "threshold key" if is_shared else "signing host"
     return f"{article} {kind} for {names_text(sorted(listed.products))}"
@@ -313,7 +327,7 @@ def _host_text(listed: ReleaseKey, policy: Policy, article: str = "the") -> str:
 
 def _added_machines(old: Policy, new: Policy) -> set[str]:
     """Return the agents and signing hosts that a policy adds, so that nobody has started them yet."""
-    hosts = {_host_text(listed, new) for listed in new.release_keys if listed.key not in old.keys}
+    hosts = {host_text(listed, new) for listed in new.release_keys if listed.key not in old.keys}
     return hosts | {agent.name for agent in agent_keys_of(new)} - {agent.name for agent in agent_keys_of(old)}
 
 
@@ -328,7 +342,7 @@ def _cautions_about(old: Policy, new: Policy) -> Iterator[str]:
     for listed in old.release_keys:
         if listed.key.id not in kept:
             advice = "Erase its shares." if listed.key.id in shared else shut_down
-            yield f"{_host_text(listed, old, 'The former')} cannot confirm its own removal. {advice}"
+            yield f"{host_text(listed, old, 'The former')} cannot confirm its own removal. {advice}"
 
     holders = {name for key in threshold_keys_of(old).values() if key.key in kept for name in key.holders}
     for agent in agent_keys_of(old):

@@ -15,6 +15,7 @@ from signer_agent.releases.awaited_holders import fetch_waits
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.confirmations import examine_stops, stops_of
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
+from signer_agent.releases.stop_reminder import remind_of_stops
 
 ABOUT: Final = """\
 Show a release's status, its timeline, and its missing approvals. If the
@@ -48,7 +49,7 @@ def run(options: Options) -> int:
             answer["awaited_holders"] = plain(waits[0].holders if waits else ())
             print_json({**answer, **report.to_json(ExitCode.DONE)})
         else:
-            note = " ".join(filter(None, [report.summary, *(f"{wait.reason}." for wait in waits)]))
+            note = remind_of_stops(context.agent, stops)
             draw_record(context.screen, record, context.viewer, explain=options.explain, note=note)
             for wait in waits:
                 context.screen.command(wait.next_step, wait.command)

@@ -62,8 +62,8 @@ class OwnStop(Frozen):
     at: datetime = field(default_factory=lambda: datetime.now(UTC))
     saved: SavedStatement | None = None
     """The signed statement, if this is an objection."""
-    awaits_signatures: bool = False
-    """Whether this is a policy that others still had to sign, so that it may rightly never be logged."""
+    completes_policy: bool = False
+    """Whether the owner gave a policy its last signature. Any other proposal may rightly never be logged."""
 
     def opposes(self, request: Request) -> bool:
         """Return whether this objects to the same thing that a request asks for, whatever its files are."""

@@ -99,12 +99,8 @@ def test_the_review_shows_only_the_warnings_that_the_change_introduces() -> None
     )
 
 
-def test_the_review_explains_the_effect_on_open_requests_and_on_the_log() -> None:
+def test_the_review_explains_the_effect_on_the_log() -> None:
     org = org_from_file()
-    org.submit_request()
-    assert notice_texts(review(org, draft_edit(org, renew=True)).consequences) == [
-        "The new policy interrupts these open requests: widget@1.0.",
-    ]
     said = review(
         org,
         draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log/2"), at=org.now),
@@ -114,7 +110,6 @@ def test_the_review_explains_the_effect_on_open_requests_and_on_the_log() -> Non
             "The current log ends. The new log inherits all releases and revocations that this computer "
             "knows of (0 in total)."
         ),
-        "The new policy interrupts these open requests: widget@1.0.",
     ]
     assert notice_texts(said.unknowns) == [
         (

@@ -37,7 +37,6 @@ from tests.policy.harness import (
     FILE,
     apply_edit,
     context_of,
-    draft_edit,
     enrollment,
     error_of,
     org_from_file,
@@ -300,27 +299,6 @@ def test_the_summary_of_a_proposal_shows_no_fingerprint() -> None:
     )
     assert summary.startswith("Change the keys of bob. Add eve as a signer with the security role. (")
     assert not any(fingerprint(key(label)) in summary for label in ("eve", "bob/2", "bob/2/witness"))
-
-
-def test_the_review_names_each_interrupted_release_once_and_says_that_an_emergency_ends() -> None:
-    org = org_from_file(FILE.replace('requesters = ["managers"]', 'requesters = ["everyone"]'))
-    for name, version in ("rita", "1.0"), ("bob", "1.0"), ("bob", "2.0"):
-        org.submit_request(name, version=version)
-    org.approve(org.submit_request("rita", version="2.0"))
-    org.submit_request("rita", "break-glass", "3.0", product="gadget", notes=org.request_notes("Outage."))
-    review = reviewed(org, draft_edit(org, renew=True))
-    assert notice_texts(review.consequences) == ["The new policy interrupts these open requests: widget@1.0."]
-    [warning] = notice_texts(review.warnings)
-    assert (
-        'ends the emergency request for gadget@3.0. Someone must then run "quorumseal break-glass"' in warning
-    )
-
-
-def test_the_review_warns_that_a_departure_ends_the_requests_of_the_person_who_leaves() -> None:
-    org = org_from_file(FILE.replace('requesters = ["managers"]', 'requesters = ["everyone"]'))
-    org.submit_request("rita")
-    warnings = notice_texts(reviewed(org, draft_edit(org, remove={"rita"})).warnings)
-    assert any("ends the request for widget@1.0, which cannot be resumed" in text for text in warnings)
 
 
 def test_a_reset_for_a_misspelled_name_says_that_there_is_no_such_signer() -> None:

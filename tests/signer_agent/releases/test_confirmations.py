@@ -49,14 +49,14 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
     again = people.run("carol", f"{repeat} --json").json
     assert (again["done"], again["unconfirmed"], "code" in again) == (True, ["alice", "bob"], False)
     for command in "list", "show widget@1.0":
-        missing = "○ Not confirmed yet: bob has not received {} veto of widget 1.0."
+        missing = "Confirmation of {} veto of widget 1.0 is pending from bob."
         assert missing.format("carol's") in people.run("alice", command).text
         assert missing.format("your") in people.run("carol", command).text
         assert people.run("carol", f"{command} --json").json["unconfirmed"] == ["bob"]
     waited = people.run("carol", f"{WAIT} --json", exit_code=5).json
     assert waited == {"confirmed": False, "unconfirmed": ["bob"], "code": "stop.unconfirmed"}
 
-    assert "onfirmed" not in people.run("bob", "list").text
+    assert "onfirm" not in people.run("bob", "list").text
     assert people.run("carol", f"{WAIT} --json").json == {"confirmed": True, "unconfirmed": []}
     assert "Not confirmed yet" in people.run("carol", repeat).text
 
@@ -125,7 +125,7 @@ def test_list_names_the_stop_that_is_unconfirmed_rather_than_the_newest(people: 
     people.org.change()
     people.org.submit_request()
     assert CONFIRMED in people.run("carol", VETO).text
-    assert "the signing host for widget has not received the new policy." in people.run("carol", "list").text
+    assert "the new policy is pending from the signing host for widget." in people.run("carol", "list").text
 
 
 def test_a_blocked_witness_is_named_with_the_reason(people: CliOrg) -> None:
@@ -292,7 +292,7 @@ def test_one_policy_replaces_a_destroyed_witness_and_a_break_glass_release_compl
 @pytest.mark.policy(log=SERVER, **with_targets(PYPI))
 def test_a_new_organization_has_nothing_to_confirm_although_its_publisher_never_ran(people: CliOrg) -> None:
     assert CONFIRMED in people.run("alice", WAIT).text
-    assert "onfirmed" not in people.run("alice", "list").text
+    assert "onfirm" not in people.run("alice", "list").text
 
 
 @pytest.mark.parametrize("arguments", ["", "widget@1.0 --confirmed"])
