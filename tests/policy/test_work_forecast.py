@@ -17,7 +17,7 @@ UNPAUSED = "Delivery of the release will no longer be paused."
 
 
 def forecast(org: InMemoryOrg, *unsigned: str, **changes: Any) -> list[str]:
-    """Return the sentences about a proposal that nobody has signed. A warning starts with an exclamation mark."""
+    """Return the sentences about an unsigned proposal. A warning starts with an exclamation mark."""
     effects = forecast_work(org.propose("", **changes), context_of(org), unsigned=unsigned, at=org.now)
     return [effect_text(effect) if is_routine(effect) else f"! {effect_text(effect)}" for effect in effects]
 
@@ -53,8 +53,10 @@ def test_an_interrupted_release_is_mentioned_again_only_if_its_author_leaves() -
     org = InMemoryOrg()
     org.submit_request()
     assert forecast(org) == [
-        "This change interrupts the release request for widget 1.0. Afterward, rita will be asked to "
-        "request it again."
+        (
+            "This change interrupts the release request for widget 1.0. Afterward, rita will be asked to "
+            "request it again."
+        )
     ]
 
     org.change()
