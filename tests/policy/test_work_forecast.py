@@ -26,6 +26,11 @@ def without(*names: str) -> dict[str, Any]:
     return {"signers": tuple(member for member in POLICY.signers if member.name not in names)}
 
 
+def revoking_dan() -> dict[str, Any]:
+    signers = (*without("dan")["signers"], signer("dan/2", "security"))
+    return {"signers": signers, "revoked_keys": revoked_keys("dan")}
+
+
 @pytest.mark.parametrize("change", ["renewal", "departure", "root", "log"])
 def test_the_forecast_changes_nothing_and_matches_the_duties_after_adoption(change: str) -> None:
     org = InMemoryOrg()
@@ -100,7 +105,7 @@ def test_a_revocation_with_two_supporters_is_mentioned_once_and_outlives_one_of_
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
-@pytest.mark.parametrize("changes", [without("dan"), {"revoked_keys": revoked_keys("dan")}])
+@pytest.mark.parametrize("changes", [without("dan"), revoking_dan()])
 def test_removing_a_requester_or_revoking_their_key_ends_their_hold_and_its_pause(
     changes: dict[str, Any], is_interrupted: bool
 ) -> None:
@@ -152,4 +157,4 @@ def test_an_unsigned_release_needs_new_approvals_if_an_approver_gets_a_new_key()
 def test_a_release_that_becomes_invalid_is_left_to_the_review_of_the_proposal() -> None:
     org = InMemoryOrg()
     org.release(by="alice dan")
-    assert forecast(org, revoked_keys=revoked_keys("dan")) == []
+    assert forecast(org, **revoking_dan()) == []

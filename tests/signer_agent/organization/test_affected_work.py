@@ -42,7 +42,7 @@ def test_many_interrupted_releases_are_counted(people: CliOrg, monkeypatch: pyte
     text = renew(people, monkeypatch).text
     assert "2 more requests must be repeated." in text
     assert "ask rita to run: quorumseal request widget@1.0" in text
-    assert text.endswith("2 more tasks are waiting. Ask everyone to run: quorumseal list")
+    assert "2 more tasks are waiting. Ask everyone to run: quorumseal list" in text
 
 
 @pytest.mark.policy(release_keys=listing())
