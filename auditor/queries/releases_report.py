@@ -176,8 +176,6 @@ def _list_request_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             named = [role for role in roles if role != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", accepting {warnings_text(accepted)}" if accepted else ""
-            renews = attached.renews(statement)
-            how += ", by renewing an earlier approval without a new review" if renews else ""
             yield AuditRow(
                 at=logged.entry.at,
                 severity=Severity.WARNING if accepted else Severity.FACT,
@@ -199,7 +197,7 @@ def _list_request_decisions(audit: AuditContext) -> Iterator[AuditRow]:
                     "reason": reason,
                     "ticket": find_ticket(ceremony.request),
                     "git_commit": git_commits(attached.findings(statement)),
-                    "renews": renews,
+                    "renews": attached.renews(statement),
                 },
             )
 

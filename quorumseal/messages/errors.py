@@ -151,6 +151,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Have a colleague make the request."),
     ("request.no_witness", "Too many approved releases are waiting for a witness to cosign the log",
      *_WITNESS),
+    ("request.no_witness blocked", "Too few of its witnesses have a key that is not blocked",
+     "To replace the witnesses, a policy administrator can run:", "policy edit"),
 
     # Versions.
     ("request.quota vetoes", "This key has signed too many vetoes in 24 hours",

@@ -46,7 +46,7 @@ class AttachmentSet:
         return UNREADABLE_TEXT if isinstance(notes, Unreadable) else self.text(notes.reason)
 
     def renews(self, decision: Decision) -> str | None:
-        """Return the digest of the earlier approval that an approval repeats without a new review."""
+        """Return the digest of the approval that an approval claims to repeat. Nothing checks the claim."""
         notes = decision_notes(decision)
         return notes.renews if isinstance(decision, Approval) and isinstance(notes, DecisionNotes) else None
 

@@ -32,11 +32,11 @@ from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
 from quorumseal.rules.delivery import Delivery, DeliveryState
 from quorumseal.rules.pending_approvers import who_could_veto
-from quorumseal.rules.release_validity import Validity, applicable_revocations
+from quorumseal.rules.release_validity import Validity, applicable_revocations, validity_of
 from quorumseal.rules.repetition import choose_repeated, has_same_files
 from quorumseal.rules.trial_run import TrialRun
 from quorumseal.rules.version_conflicts import is_outdated_for_release_key
-from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
+from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop, is_in_time
 from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt, Report
 
 FOLLOW_UP_TIME: Final = timedelta(days=7)
@@ -137,8 +137,14 @@ class _DutyFinder:
         for work in self._abandoned:
             if self._is_continued(work):
                 continue
+            if (
+                work.request.action.releases
+                and self._is_vetoed()
+                and has_same_files(work, self._progress.main)
+            ):
+                continue
 
-            if self._at < work.deadline:
+            if is_in_time(work, at=self._at):
                 yield from self._continue(work)
             elif work.request.action is Action.RELEASE and self._progress.validity is None:
                 yield from _as_optional(self._continue(work))
@@ -164,7 +170,10 @@ class _DutyFinder:
         main = self._progress.main
         if self._progress.validity is None or not has_same_files(work, main):
             return PendingAction.REPEAT
-        if main.request.action is Action.BREAK_GLASS:
+        if (
+            main.request.action is Action.BREAK_GLASS
+            and self._progress.validity not in _FIXED_BY_NEW_APPROVAL
+        ):
             return PendingAction.RATIFY
         return PendingAction.REQUEST_AGAIN
 
@@ -177,9 +186,8 @@ class _DutyFinder:
             return self._cannot_finish(work, result.refusal)
 
         options = ("--all-files",) if self._shares_files_with_other_version(request) else ()
-        return self._ask(
-            NextStep(result.admitted, _STOP_ACTIONS[request.action], request.digest, options=options)
-        )
+        supporters = _prefer(result.admitted, self._state.policy.persons - work.objectors)
+        return self._ask(NextStep(supporters, _STOP_ACTIONS[request.action], request.digest, options=options))
 
     def _shares_files_with_other_version(self, stop: Request) -> bool:
         labels = (index_keys.released_file(stop.product, file.digest.sha256) for file in stop.artifacts)
@@ -214,7 +222,7 @@ class _DutyFinder:
             return self._ask(replace(step, signers=authors, options=options))
 
         is_by_machine = request.on_behalf_of is not None and reason is PendingAction.REPEAT
-        if is_by_machine and (starters := self._find_job_starters(request, request.requesters)):
+        if is_by_machine and (starters := self._find_job_starters(work, action, request.requesters)):
             return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
 
         # Builds differ, so any open request is as good as the one that someone would now be asked for.
@@ -227,7 +235,7 @@ class _DutyFinder:
             options = ("--lift",) if draft.lifts else ()
             return self._ask(replace(step, signers=result.admitted, needs_files=True, options=options))
 
-        if starters := self._find_job_starters(request, self._state.policy.persons):
+        if starters := self._find_job_starters(work, action, self._state.policy.persons):
             return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
         return self._cannot_finish(work, result.refusal)
 
@@ -251,17 +259,19 @@ class _DutyFinder:
                     ).admitted
         return tuple(authors)
 
-    def _find_job_starters(self, request: Request, names: Iterable[str]) -> tuple[str, ...]:
-        """Return the people among ``names`` for whom the machine that made a request could make it again."""
-        if request.on_behalf_of is None:
-            return ()
+    def _find_job_starters(
+        self, work: CeremonyState, action: Action, names: Iterable[str]
+    ) -> tuple[str, ...]:
+        """Return the people among ``names`` for whom a machine that requested the files can run again."""
+        same_files = (other.request for other in self._progress.ceremonies if has_same_files(other, work))
+        machines = {request.signer for request in same_files if request.on_behalf_of}
 
-        draft = self._trial.draft_like(request, request.action)
+        draft = self._draft_for_new_build(work.request, action)
         people = sorted(self._state.policy.persons.intersection(names))
         return tuple(
             name
             for name in people
-            if self._trial.try_each([request.signer], replace(draft, on_behalf_of=name)).admitted
+            if self._trial.try_each(machines, replace(draft, on_behalf_of=name)).admitted
         )
 
     def _draft_for_new_build(self, request: Request, action: Action) -> Request:
@@ -288,19 +298,27 @@ class _DutyFinder:
 
     def for_approved_release(self) -> Iterator[NextStep]:
         request = self._progress.main.request
-        if late_vetoes(request, self._history, self._state.policy):
-            # Nobody is advised to ratify, repeat, or sign vetoed files.
-            yield from self._stop_release(self._state.policy.persons)
-            return
-
-        if request.digest in self._facts.opposed:
+        if request.digest in self._facts.opposed and not self._is_vetoed():
             yield from self._stop_release([self._facts.reader])
-        yield from self._witness()
-        if not has_unfinished_stop(request, self._state, self._history, at=self._at):
+
+        # A newer approval, such as a ratification, becomes the main request only once it has its witnesses.
+        if witness_steps := list(self._witness()):
+            yield from witness_steps
+            if any(step.request != request.digest for step in witness_steps):
+                return
+
+        if self._is_vetoed():
+            yield from self._stop_release(self._state.policy.persons)
+        elif not has_unfinished_stop(request, self._state, self._history, at=self._at):
             yield from self._approve_again()
             yield from self._attend_holders()
             yield from self._publish()
             yield from self._replace_bundle()
+
+    def _is_vetoed(self) -> bool:
+        """Return whether the approved files are vetoed, so that nobody may be advised to advance them."""
+        main = self._progress.main
+        return main.is_committed and bool(late_vetoes(main.request, self._history, self._state.policy))
 
     def _stop_release(self, names: Iterable[str]) -> Iterator[NextStep]:
         """Ask for a hold of a release that verifies despite an objection, or else for its revocation."""
@@ -310,27 +328,48 @@ class _DutyFinder:
         if has_unfinished_stop(main.request, self._state, self._history, at=self._at):
             return
 
+        refusal = None
         for action, pending in _STOP_ACTIONS.items():
             draft = replace(self._trial.draft_like(main.request, action), waivers=frozenset())
             result = self._trial.try_each(names, draft)
             if result.admitted:
                 yield NextStep(result.admitted, pending, main.request.digest)
                 return
-        yield from self._cannot_finish(main, result.refusal)
+            refusal = result.refusal
+        yield from self._cannot_finish(main, refusal)
 
     def _witness(self) -> Iterator[NextStep]:
-        digest = self._progress.main.request.digest
-        for commit in self._state.cosignatures.commits:
-            if commit.request == digest and self._progress.validity is Validity.AWAITS_WITNESS:
-                absent = filter(self._state.needs_cosignature_from, commit.witnesses)
-                yield NextStep(tuple(sorted(map(witness_owner, absent))), PendingAction.WITNESS, digest)
+        """Ask for cosignatures on the newest approval, unless it is vetoed or invalid anyway."""
+        approved = (
+            other
+            for other in self._progress.ceremonies
+            if other.is_committed and other.request.action.releases
+        )
+        newest = max(approved, key=lambda release: release.chain[-1].position)
+        digest = newest.request.digest
+        commit = next(
+            (commit for commit in self._state.cosignatures.commits if commit.request == digest), None
+        )
+        if commit is None or late_vetoes(newest.request, self._history, self._state.policy):
+            return
+        if (
+            validity_of(newest, self._state, self._history, at=self._at).condition
+            is not Validity.AWAITS_WITNESS
+        ):
+            return
+
+        absent = [name for name in commit.witnesses if self._state.needs_cosignature_from(name)]
+        if len(absent) < commit.missing:
+            yield from self._cannot_finish(newest, QuorumsealError("request.no_witness", cause="blocked"))
+        else:
+            yield NextStep(tuple(sorted(map(witness_owner, absent))), PendingAction.WITNESS, digest)
 
     def _approve_again(self) -> Iterator[NextStep]:
         """Ask for a ratification, or for new approvals of a release that is invalid or cannot be signed."""
         main = self._progress.main
         validity = self._progress.validity
-        is_emergency = main.request.action is Action.BREAK_GLASS
-        needs_approval = is_emergency or validity in _FIXED_BY_NEW_APPROVAL or self._cannot_be_signed()
+        is_unratified = main.request.action is Action.BREAK_GLASS and validity is not Validity.REVOKED
+        needs_approval = is_unratified or validity in _FIXED_BY_NEW_APPROVAL or self._cannot_be_signed()
         if not needs_approval or self._is_requested_again() or self._is_refused_again():
             return iter(())
 
@@ -347,7 +386,7 @@ class _DutyFinder:
 
     def _is_requested_again(self) -> bool:
         """Return whether an open or interrupted regular request has duties of its own for the same files."""
-        interrupted = (work for work in self._abandoned if self._at < work.deadline)
+        interrupted = (work for work in self._abandoned if is_in_time(work, at=self._at))
         regular = (other for other in (*self._open, *interrupted) if other.request.action is Action.RELEASE)
         return any(has_same_files(other, self._progress.main) for other in regular)
 

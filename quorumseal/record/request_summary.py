@@ -56,7 +56,7 @@ class CountedApproval(Frozen):
     comment: str | None = None
     """The approver's comment, which is untrusted text."""
     is_renewed: bool = False
-    """Whether it repeats an approval from before a policy change, without a new review."""
+    """Always false. The field remains because the API is frozen."""
 
 
 class RoleRecord(Frozen):
@@ -314,7 +314,6 @@ def _record_roles(
             signer=name,
             by_passkey=by_passkey,
             key_kind=KeyKind.of(next(key for key in keys if key.is_passkey == by_passkey)),
-            is_renewed=all(map(attached.renews, decisions)),
             at=approvals[name][-1][0],
             accepted_warnings=tuple(
                 dict.fromkeys(code for decision in decisions for code in attached.accepted_warnings(decision))

@@ -241,7 +241,7 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
     if entry.type is EntryType.POLICY:
         if witness_state.policy.log.origin != state.policy.log.origin:
             _check_new_log(witness_state, state, history)
-        return _stage_policy(state, witness_state, entry)
+        return _with_lost_commits(_stage_policy(state, witness_state, entry), state, history)
     logged = StoredEntry.of(state.size, entry)
     state = replace(state, witness_state=_without_history(witness_state))
     match entry.type:
@@ -323,6 +323,16 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
         outcome_bytes=size,
     )
     return StagedEntry(state=state, entry=entry, labels=tuple(labels))
+
+
+def _with_lost_commits(staged: StagedEntry, old: LogState, history: LogHistory) -> StagedEntry:
+    """Treat approved requests as interrupted if a policy has removed the witnesses that they still needed."""
+    kept = {commit.request for commit in staged.state.cosignatures.commits}
+    lost = [commit.request for commit in old.cosignatures.commits if commit.request not in kept]
+    ceremonies = [load_ceremony(history, digest, before=old.size) for digest in lost]
+
+    interrupted = _with_interruptions(staged.state, ceremonies, staged.entry.at)
+    return replace(staged, state=replace(staged.state, interrupted=interrupted))
 
 
 def _with_interruptions(

@@ -17,8 +17,8 @@ from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.deadlines import plan_times
 from quorumseal.statements.notes import RequestNotes
 
-_PERSONAL_CODES = ("request.not_allowed", "key.blocked", "statement.passkey")
-"""The refusals that say only that one person or key is the wrong one."""
+_HOW_PERSONAL = {"request.unreachable": 1, "request.not_allowed": 2, "key.blocked": 3, "statement.passkey": 3}
+"""Ranks the refusals that depend on who signs. Any other refusal explains better why nobody is admitted."""
 
 
 class TrialResult(Frozen):
@@ -68,7 +68,7 @@ class TrialRun:
                 admitted.append(signer.name)
             refusals += of_signer
 
-        refusal = min(refusals, key=lambda error: error.code in _PERSONAL_CODES, default=None)
+        refusal = min(refusals, key=lambda error: _HOW_PERSONAL.get(error.code, 0), default=None)
         return TrialResult(admitted=tuple(sorted(admitted)), refusal=refusal)
 
     def _list_refusals(self, signer: Signer, draft: Statement) -> list[QuorumsealError]:

@@ -40,6 +40,12 @@ def newest_attempts(ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
     return list(newest.values())
 
 
+def is_in_time(work: CeremonyState, *, at: datetime) -> bool:
+    """Return whether work has time left. A hold or emergency cannot outlast its rule by its deadline."""
+    until = work.ceremony.until
+    return at < work.deadline and (until is None or at < until)
+
+
 def find_abandoned_work(
     ceremonies: Sequence[CeremonyState], state: LogState, history: LogHistory
 ) -> list[CeremonyState]:
@@ -68,7 +74,7 @@ def list_interrupted_work(
 
     for product, version in dict.fromkeys(versions):
         for work in find_abandoned_work(ceremonies_of(history, product, version), state, history):
-            if at < work.deadline and not (stops_of and work.request.action.releases):
+            if is_in_time(work, at=at) and not (stops_of and work.request.action.releases):
                 yield work
 
 
@@ -123,5 +129,6 @@ def _is_discredited(attempt: CeremonyState, state: LogState, history: LogHistory
     if keys & state.distrusted:
         return True
 
-    blocks = (block for key in keys for block in history.find(index_keys.blocked(key), newest=1))
+    labels = [*map(index_keys.blocked, keys), *map(index_keys.carried_block, keys)]
+    blocks = (block for label in labels for block in history.find(label, newest=1))
     return any(block.position > attempt.chain[0].position for block in blocks)

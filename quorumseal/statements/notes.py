@@ -87,7 +87,7 @@ class DecisionNotes(JsonObject):
     findings: Digest | None = None
     reason: Digest | None = None
     renews: Digest | None = None
-    """The signer's approval under an earlier policy that this approval repeats without a new review."""
+    """The earlier approval that an approval in an old log claims to repeat. No rule interprets it."""
     cancels: bool | None = None
     """Whether a rejection only cancels its own request, and so is not a veto of the version."""
     organization: Name | None = None

@@ -253,7 +253,7 @@ def _role_severity(role: RoleRecord, request: RequestRecord) -> Severity:
 
 def _approver_text(approval: CountedApproval, viewer: Viewer) -> str:
     name = "you" if approval.signer == viewer.name else approval.signer
-    how = " (renewed)" if approval.is_renewed else " (by passkey)" if approval.by_passkey else ""
+    how = " (by passkey)" if approval.by_passkey else ""
     return name + how + _accepted_text(approval.accepted_warnings)
 
 

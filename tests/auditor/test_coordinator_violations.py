@@ -345,20 +345,16 @@ def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() 
     assert "incomplete" not in check(org).text
 
 
-def test_the_audit_lists_a_renewed_approval_and_reports_a_false_renewal_as_a_violation() -> None:
+def test_the_audit_reads_the_note_renews_but_does_not_state_its_claim_as_a_fact() -> None:
     org = auditable_org()
-    request = org.approve(org.submit_request(), "alice", notes={})
-    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
-    org.change()
-    resumed = org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
-    rows = ask(org, "approvals")
-    assert ([row["renews"] for row in rows], ask(org, "violations")) == ([None, original], [])
-    assert rows[1]["message"].endswith("by renewing an earlier approval without a new review")
-    false = approval("carol", resumed, org.now, "security", notes={"renews": original})
-    org.force("statement", false.to_json(), resumed)
-    force_commit(org, resumed)
-    (violation,) = ask(org, "violations")
-    assert "The coordinator accepted carol's approval" in violation["message"]
+    request = org.submit_request()
+    org.approve(request, "alice", notes={"renews": request.digest})
+
+    (row,) = ask(org, "approvals")
+
+    assert row["renews"] == request.digest
+    assert "renew" not in row["message"]
+    assert ask(org, "violations") == []
 
 
 def test_the_cosignature_of_a_publisher_is_accepted_and_one_from_another_log_is_a_violation() -> None:

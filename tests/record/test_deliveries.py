@@ -28,7 +28,9 @@ def test_the_people_in_the_quorum_are_asked_to_publish_until_one_of_them_does() 
     org = org_with_findings(**with_targets(manual=True))
     request = org.release()
     assert org.record().next_steps == (
-        NextStep(signers=("alice", "bob", "carol", "dan"), action=PendingAction.PUBLISH),
+        NextStep(
+            signers=("alice", "bob", "carol", "dan"), action=PendingAction.PUBLISH, request=request.digest
+        ),
     )
     publish(org, request)
     assert org.record().next_steps == ()

@@ -31,9 +31,6 @@ from tests.harness.documents import (
 from tests.harness.findings import BUILT, SCRIPT, org_with_findings
 from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, owner
-from tests.harness.oidc_issuer import FakeOidcIssuer
-
-PEOPLE = "alice bob carol dan rita"
 
 
 def steps(record: ReleaseRecord) -> str:
@@ -92,7 +89,7 @@ STORIES = [
         "approved",
         "",
     ),
-    ("never witnessed", then(released(witness=""), later(8)), "expired", f"request-again {PEOPLE}"),
+    ("never witnessed", then(released(witness=""), later(8)), "expired", "request-again rita"),
     (
         "and asked again",
         then(released(witness=""), later(8), asked()),
@@ -101,12 +98,12 @@ STORIES = [
     ),
     ("vetoed", lambda o: o.reject(o.submit_request(), "carol"), "rejected", ""),
     ("cancelled", lambda o: o.reject(o.submit_request(), "rita"), "cancelled", ""),
-    ("too late", then(asked(), later(4)), "expired", ""),
+    ("too late", then(asked(), later(4)), "expired", "repeat rita"),
     (
         "cut short by a policy",
         then(asked(), lambda o: o.change(signers=POLICY.signers[:-1])),
         "cancelled",
-        "resume rita",
+        "repeat rita",
     ),
     ("veto window", lambda o: o.approve(o.submit_request("rita", "break-glass")), "waiting", "veto bob dan"),
     ("break-glass", released("break-glass"), "approved", f"{REPORT}; {RATIFY}"),
@@ -122,10 +119,10 @@ STORIES = [
     ("no longer held", then(released(), released("hold"), later(3)), "approved", ""),
     ("revoked before any witness saw that", then(released(), released("revoke", witness="")), "revoked", ""),
     ("revoked before any witness saw it", then(released(witness=""), released("revoke")), "revoked", ""),
-    ("a stolen key", steal_from_dan, "revoked", "request-again alice bob carol rita"),
+    ("a stolen key", steal_from_dan, "revoked", "request-again rita"),
     ("no request hides that", then(steal_from_dan, asked()), "revoked", "decide alice bob carol"),
     ("approved again", then(steal_from_dan, released()), "approved", ""),
-    ("dropped by a new log", then(released(), forget), "revoked", f"request-again {PEOPLE}"),
+    ("dropped by a new log", then(released(), forget), "revoked", "request-again rita"),
     ("a lost release is revoked", then(forget, released("revoke", artifacts=())), "revoked", ""),
     ("a lost release is held", then(forget, released("hold", artifacts=())), "held", ""),
     ("and was held", then(forget, released("hold", artifacts=()), later(3)), "expired", ""),
@@ -328,25 +325,34 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
     ]
 
 
-def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
-    org = org_with_findings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
-    request = org.approve(org.submit_request(), "alice", notes={})
-    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
-    org.submit_request("ci", on_behalf_of="bob")
-    org.change()
-    assert [(step.action, step.signers) for step in org.record().next_steps] == [
-        (PendingAction.RESUME, ("rita",)),
-        (PendingAction.RERUN_JOB, ("bob",)),
-    ]
-    resumed = org.resume(request)
-    assert (org.record().next_steps[-1].action, org.record().next_steps[-1].signers) == (
-        PendingAction.RENEW,
-        ("alice",),
-    )
-    org.approve(resumed, "alice", "engineering", notes={"renews": original})
+def test_the_note_renews_neither_changes_how_an_approval_is_shown_nor_hides_its_findings() -> None:
+    org = org_with_findings()
+    request = org.submit_request()
+    org.approve(request, "alice", notes=org.decision_notes(SCRIPT) | {"renews": FIRST_HEAD})
+    org.approve(request, "bob", notes={"renews": FIRST_HEAD})
+
     record = org.record()
-    assert record.request(resumed.digest).roles[0].approvals[0].is_renewed
-    assert record.timeline[-1].description == "renewed their approval without a new review"
+
+    assert [event.description for event in record.timeline[1:]] == ["approved", "approved"]
+    assert not record.requests[0].approvals[0].is_renewed
+    assert {shared.finding for shared in record.findings} == {SCRIPT, MISSING_FINDINGS}
+
+
+def test_a_record_shows_the_most_advanced_of_two_equal_revocations() -> None:
+    org = InMemoryOrg()
+    release = org.release()
+    org.submit_request("alice", "revoke")
+    second = org.approve(org.submit_request("bob", "revoke"), "bob")
+
+    assert [request.digest for request in org.record().shown_requests] == [release.digest, second.digest]
+
+
+def test_the_timeline_says_why_a_request_was_invalidated() -> None:
+    org = InMemoryOrg()
+    org.submit_request()
+    org.block("rita", "alice bob")
+
+    assert "because a key was blocked" in org.record().timeline[-1].description
 
 
 @pytest.mark.parametrize(

@@ -34,4 +34,4 @@ def test_nobody_is_asked_to_ratify_a_vetoed_emergency() -> None:
     org.veto()
 
     assert org.record().late_vetoers == ("carol",)
-    assert [step.action for step in org.record().next_steps] == [PendingAction.REPORT]
+    assert [step.action for step in org.record().next_steps] == [PendingAction.REPORT, PendingAction.HOLD]

@@ -6,15 +6,14 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.job_resumption import find_backlog
 from quorumseal.rules.target_checks import check_target_files
-from quorumseal.statements.notes import DecisionNotes, Extension, RequestNotes, Unreadable
+from quorumseal.statements.notes import Extension, RequestNotes, Unreadable
 from quorumseal.statements.policy_settings import Target, has_readable_settings, published_images
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.publishers import PYPI, with_targets
 from tests.kernel.results import OK, answer
-from tests.rules.submission_helpers import approves, asks, declares
+from tests.rules.submission_helpers import asks, declares
 
 WHEELS = replace(PYPI, files=("widget-{version}-*.whl", "widget-{version}.tar.gz"))
 MONITORED = replace(PYPI, publisher=None)
@@ -150,35 +149,6 @@ def test_a_request_timeout_must_leave_time_for_the_publisher(
     request = org.submit_request(action=action, expires=expires)
     for deadline, code in ((request.signed_at + 30 * DAY, OK), (request.signed_at + 31 * DAY, expected)):
         assert declares(org, Extension, "rita", request=request.digest, deadline=deadline) == code
-
-
-@pytest.mark.parametrize(
-    ("targets", "is_renewable"),
-    [
-        ((PYPI,), True),
-        ((replace(PYPI, name="gadget", product="gadget"), PYPI), True),
-        ((), False),
-        ((PYPI, replace(PYPI, name="mirror")), False),
-        ((replace(PYPI, location="pypi:other"),), False),
-        ((replace(PYPI, files=("*",)),), False),
-        ((replace(PYPI, publisher="ci"),), False),
-        ((replace(PYPI, manual=True),), False),
-    ],
-)
-def test_an_approval_cannot_be_renewed_after_its_targets_change(
-    targets: tuple[Target, ...], is_renewable: bool
-) -> None:
-    org = InMemoryOrg(**with_targets(PYPI))
-    request = org.approve(org.submit_request(), "alice")
-    renewal = DecisionNotes(renews=org.ceremony_state_of(request).ceremony.decisions[0].decision.digest)
-    org.change(**with_targets(*targets))
-    request = org.resume(request)
-    org.change()  # A second policy, which leaves the targets alone, must not hide the first change.
-    request = org.resume(request)
-    assert ("alice" in find_backlog(org.state, org.store, at=org.now).to_renew) == is_renewable
-    assert approves(org, request, "alice", "engineering", notes=renewal.to_json()) == (
-        OK if is_renewable else "decision.renewal targets"
-    )
 
 
 def test_an_image_target_needs_an_image_from_staging_and_a_pattern_matches_no_image() -> None:

@@ -11,8 +11,8 @@ from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.discards import History, find_losses
 from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.rules.admission import MAX_VETOES_PER_DAY
-from quorumseal.rules.job_resumption import find_interrupted
 from quorumseal.rules.termination import with_signed_end
+from quorumseal.rules.work import list_interrupted_work
 from tests.harness.agents import branch_of, code_of
 from tests.harness.documents import DAY, signer
 from tests.harness.in_memory_org import InMemoryOrg
@@ -148,7 +148,7 @@ def test_an_interrupted_request_is_not_resumed_across_a_veto() -> None:
 
     org.veto()
 
-    assert find_interrupted(org.state, org.store, at=org.now) == []
+    assert list(list_interrupted_work(org.state, org.store, at=org.now)) == []
     assert code_of(lambda: org.resume(request)) == "request.vetoes"
 
 

@@ -652,7 +652,7 @@ func (x *AwaitedHolder) GetReason() string {
 // The input of GetReleaseKeyStatus.
 type GetReleaseKeyStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The release whose awaited holders to return, as "PRODUCT@VERSION". If it is empty, the result covers up to
+	// The release to report on, as "PRODUCT@VERSION". If it is empty, the result covers up to
 	// 100 signatures, but no release that holders refuse more than 7 days after its approval.
 	Release       string `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -705,8 +705,11 @@ type GetReleaseKeyStatusResponse struct {
 	CertificateSignatures map[string][]byte `protobuf:"bytes,2,rep,name=certificate_signatures,json=certificateSignatures,proto3" json:"certificate_signatures,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The holders that signatures are waiting for.
 	AwaitedHolders []*AwaitedHolder `protobuf:"bytes,3,rep,name=awaited_holders,json=awaitedHolders,proto3" json:"awaited_holders,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The releases that still lack their signature, as "PRODUCT@VERSION", for example because the release key
+	// refuses their approvals after a policy change. Releases that are older than their key are omitted.
+	UnsignedReleases []string `protobuf:"bytes,4,rep,name=unsigned_releases,json=unsignedReleases,proto3" json:"unsigned_releases,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GetReleaseKeyStatusResponse) Reset() {
@@ -756,6 +759,13 @@ func (x *GetReleaseKeyStatusResponse) GetCertificateSignatures() map[string][]by
 func (x *GetReleaseKeyStatusResponse) GetAwaitedHolders() []*AwaitedHolder {
 	if x != nil {
 		return x.AwaitedHolders
+	}
+	return nil
+}
+
+func (x *GetReleaseKeyStatusResponse) GetUnsignedReleases() []string {
+	if x != nil {
+		return x.UnsignedReleases
 	}
 	return nil
 }
@@ -3022,7 +3032,7 @@ type ReleaseRecord_Approval struct {
 	AcceptedWarnings []string `protobuf:"bytes,4,rep,name=accepted_warnings,json=acceptedWarnings,proto3" json:"accepted_warnings,omitempty"`
 	// The approver's comment, which is untrusted text.
 	Comment *string `protobuf:"bytes,5,opt,name=comment,proto3,oneof" json:"comment,omitempty"`
-	// Whether the approval repeats an approval from before a policy change, without a new review.
+	// Always false, because approvals are no longer renewed.
 	IsRenewed bool `protobuf:"varint,6,opt,name=is_renewed,json=isRenewed,proto3" json:"is_renewed,omitempty"`
 	// The kind of key that signed the approval.
 	KeyKind       *ReleaseRecord_KeyKind `protobuf:"bytes,7,opt,name=key_kind,json=keyKind,proto3" json:"key_kind,omitempty"`
@@ -3459,13 +3469,23 @@ func (x *ReleaseRecord_File) GetUri() string {
 // An action that someone may need to take.
 type ReleaseRecord_NextStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The people who are able to take the action.
+	// The signers who are able to take the action. For "cannot-finish", these are the policy administrators, and
+	// for "wait", the list is empty.
 	Signers []string `protobuf:"bytes,1,rep,name=signers,proto3" json:"signers,omitempty"`
-	// One of "report", "ratify", "publish", "request-again", "resume", "rerun-job", "witness", "veto", "decide",
-	// or "renew".
+	// From least to most urgent, one of "wait" (for the end of a hold), "report", "replace-bundle" (an emergency's
+	// bundle was delivered), "attend-holder" (a key share holder needs its operator), "publish", "request-again"
+	// (an approved release needs new approvals), "repeat" (a request ended without a decision), "rerun-job",
+	// "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto", "decide", "escalate-again",
+	// "object-again" (an objection never reached the log), "revoke", or "hold".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	// The digest of the request that the action applies to.
-	Request       *string `protobuf:"bytes,3,opt,name=request,proto3,oneof" json:"request,omitempty"`
+	Request *string `protobuf:"bytes,3,opt,name=request,proto3,oneof" json:"request,omitempty"`
+	// Whether this is only a possibility, such as repeating an expired request, and nobody owes it.
+	IsOptional bool `protobuf:"varint,4,opt,name=is_optional,json=isOptional,proto3" json:"is_optional,omitempty"`
+	// Whether the signer has to bring their own build.
+	NeedsFiles bool `protobuf:"varint,5,opt,name=needs_files,json=needsFiles,proto3" json:"needs_files,omitempty"`
+	// The command-line options without which the command would be refused, or would achieve less.
+	Options       []string `protobuf:"bytes,6,rep,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3519,6 +3539,27 @@ func (x *ReleaseRecord_NextStep) GetRequest() string {
 		return *x.Request
 	}
 	return ""
+}
+
+func (x *ReleaseRecord_NextStep) GetIsOptional() bool {
+	if x != nil {
+		return x.IsOptional
+	}
+	return false
+}
+
+func (x *ReleaseRecord_NextStep) GetNeedsFiles() bool {
+	if x != nil {
+		return x.NeedsFiles
+	}
+	return false
+}
+
+func (x *ReleaseRecord_NextStep) GetOptions() []string {
+	if x != nil {
+		return x.Options
+	}
+	return nil
 }
 
 // The state of the release at one target. It is based on receipts, which are the publisher's claims.
@@ -3668,11 +3709,12 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"6\n" +
 	"\x1aGetReleaseKeyStatusRequest\x12\x18\n" +
-	"\arelease\x18\x01 \x01(\tR\arelease\"\xfb\x02\n" +
+	"\arelease\x18\x01 \x01(\tR\arelease\"\xa8\x03\n" +
 	"\x1bGetReleaseKeyStatusResponse\x12D\n" +
 	"\x0fpolicy_receipts\x18\x01 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\x0epolicyReceipts\x12\x80\x01\n" +
 	"\x16certificate_signatures\x18\x02 \x03(\v2I.quorumseal_api.v1.GetReleaseKeyStatusResponse.CertificateSignaturesEntryR\x15certificateSignatures\x12I\n" +
-	"\x0fawaited_holders\x18\x03 \x03(\v2 .quorumseal_api.v1.AwaitedHolderR\x0eawaitedHolders\x1aH\n" +
+	"\x0fawaited_holders\x18\x03 \x03(\v2 .quorumseal_api.v1.AwaitedHolderR\x0eawaitedHolders\x12+\n" +
+	"\x11unsigned_releases\x18\x04 \x03(\tR\x10unsignedReleases\x1aH\n" +
 	"\x1aCertificateSignaturesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"G\n" +
@@ -3778,7 +3820,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"enrollment\x18\x01 \x01(\v2\x1b.quorumseal_api.v1.EnvelopeR\n" +
 	"enrollment\"$\n" +
 	"\x0eEnrollResponse\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x91\x1a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xee\x1a\n" +
 	"\rReleaseRecord\x12\x18\n" +
 	"\aproduct\x18\x01 \x01(\tR\aproduct\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12/\n" +
@@ -3879,11 +3921,16 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x15\n" +
 	"\x03uri\x18\x03 \x01(\tH\x00R\x03uri\x88\x01\x01B\x06\n" +
-	"\x04_uri\x1ag\n" +
+	"\x04_uri\x1a\xc3\x01\n" +
 	"\bNextStep\x12\x18\n" +
 	"\asigners\x18\x01 \x03(\tR\asigners\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1d\n" +
-	"\arequest\x18\x03 \x01(\tH\x00R\arequest\x88\x01\x01B\n" +
+	"\arequest\x18\x03 \x01(\tH\x00R\arequest\x88\x01\x01\x12\x1f\n" +
+	"\vis_optional\x18\x04 \x01(\bR\n" +
+	"isOptional\x12\x1f\n" +
+	"\vneeds_files\x18\x05 \x01(\bR\n" +
+	"needsFiles\x12\x18\n" +
+	"\aoptions\x18\x06 \x03(\tR\aoptionsB\n" +
 	"\n" +
 	"\b_request\x1a\xd8\x01\n" +
 	"\bDelivery\x12\x16\n" +

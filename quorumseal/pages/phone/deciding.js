@@ -107,8 +107,8 @@ function drawFindings(findings) {
 }
 
 function drawDecisions({decisions}) {
-  const how = ({kind, roles, checks, byPasskey, isMachine, isRenewed}) => [kind == 'rejection' ? 'rejected' : roles.filter(role => role != 'everyone').join(', '),
-    checks.length && `checks passed: ${checks.join(', ')}`, byPasskey && 'by passkey', isMachine && 'machine signer', isRenewed && 'renewed'].filter(Boolean).join(' · ')
+  const how = ({kind, roles, checks, byPasskey, isMachine}) => [kind == 'rejection' ? 'rejected' : roles.filter(role => role != 'everyone').join(', '),
+    checks.length && `checks passed: ${checks.join(', ')}`, byPasskey && 'by passkey', isMachine && 'machine signer'].filter(Boolean).join(' · ')
   const draw = decision => {
     const face = element('span', 'face', decision.name[0])
     face.setAttribute('aria-hidden', 'true')

@@ -91,9 +91,9 @@ async function openDecision(answer, envelope, digest, policy) {
   const key = kind && predicate.request == digest && await findSigningKey(policy, predicate.signer, envelope)
   if (!key) return null
   const signer = policy.signers.find(({name}) => name == predicate.signer), isReadable = fits(predicate.notes, DECISION_NOTES)
-  const {findings, reason, renews} = isReadable && predicate.notes || {}
+  const {findings, reason} = isReadable && predicate.notes || {}
   return {
-    kind, isReadable, isRenewed: kind == 'approval' && Boolean(renews),
+    kind, isReadable,
     name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
     roles: signer.roles.filter(role => predicate.roles.includes(role)),
     checks: kind == 'approval' && listOf(NAME, Infinity)(predicate.checks) ? predicate.checks : [],

@@ -1553,7 +1553,7 @@ class ReleaseRecord(_message.Message):
         comment: _builtins.str
         """The approver's comment, which is untrusted text."""
         is_renewed: _builtins.bool
-        """Whether the approval repeats an approval from before a policy change, without a new review."""
+        """Always false, because approvals are no longer renewed."""
         @_builtins.property
         def at(self) -> _timestamp_pb2.Timestamp:
             """When the approval was added to the log."""
@@ -1775,9 +1775,11 @@ class ReleaseRecord(_message.Message):
         NEEDS_FILES_FIELD_NUMBER: _builtins.int
         OPTIONS_FIELD_NUMBER: _builtins.int
         action: _builtins.str
-        """From least to most urgent, one of "wait", "report", "replace-bundle", "attend-holder", "publish",
-        "request-again", "repeat", "rerun-job", "ratify", "cannot-finish", "witness", "veto", "decide",
-        "escalate-again", "revoke", or "hold".
+        """From least to most urgent, one of "wait" (for the end of a hold), "report", "replace-bundle" (an emergency's
+        bundle was delivered), "attend-holder" (a key share holder needs its operator), "publish", "request-again"
+        (an approved release needs new approvals), "repeat" (a request ended without a decision), "rerun-job",
+        "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto", "decide", "escalate-again",
+        "object-again" (an objection never reached the log), "revoke", or "hold".
         """
         request: _builtins.str
         """The digest of the request that the action applies to."""
@@ -1787,7 +1789,9 @@ class ReleaseRecord(_message.Message):
         """Whether the signer has to bring their own build."""
         @_builtins.property
         def signers(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-            """The people who are able to take the action."""
+            """The signers who are able to take the action. For "cannot-finish", these are the policy administrators, and
+            for "wait", the list is empty.
+            """
 
         @_builtins.property
         def options(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:

@@ -124,21 +124,6 @@ def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -
     assert "alice and carol reported the first warning and approved anyway" in release
 
 
-def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
-    org = org_with_findings(at=FOUNDED)
-    findings = org.decision_notes()
-    request = org.approve(org.submit_request(), "alice", notes=findings)
-    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
-    org.change()
-    resumed = org.approve(org.resume(request), "alice", "engineering", notes=findings | {"renews": original})
-    org.approve(resumed, "carol")
-    with showing(org) as pages:
-        text = pages.get("/releases/widget/1.0").text
-    assert "alice Approved (renewed)" in text
-    assert "carol Approved" in text
-    assert text.count("(renewed)") == 1
-
-
 @pytest.mark.slow
 def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_never_shown() -> None:
     org = org_with_findings(at=FOUNDED)

@@ -95,7 +95,7 @@ def test_a_release_that_outsiders_approved_does_not_hide_an_earlier_veto(site: H
         assert "bob vetoed this version" in result.text
 
 
-def test_an_approval_in_a_demo_is_not_renewed_as_a_real_one(site: HolderHarness) -> None:
+def test_nothing_is_approved_while_a_real_organization_poses_as_a_demo(site: HolderHarness) -> None:
     org = site.org
     org.change_settings(demo=True)
     practice = org.submit_request()
@@ -103,7 +103,6 @@ def test_an_approval_in_a_demo_is_not_renewed_as_a_real_one(site: HolderHarness)
         assert site.cli.refused(name, "approve widget@1.0 --yes").code == "policy.demo_changed"
     org.change_settings(demo=False)
     org.resume(practice)
-    site.cli.refused("bob", "approve --reapprove --yes", exit_code=0)
     site.cli.run("bob", "approve widget@1.0 --yes")
 
 
