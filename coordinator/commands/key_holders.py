@@ -85,7 +85,7 @@ def draw_holders(screen: Screen, config: PolicyConfig, invitations: Mapping[str,
     screen.line("These are for the key share holders. Each needs a server that only its own role controls.")
     draw_invitations(screen, invitations.values(), "join --no-passphrase")
 
-    if config.witnesses == set(invitations):
+    if config.witnesses == frozenset(invitations):
         screen.line(
             f"The only witnesses are {all_of(invitations)}. Releases, emergencies, and status files wait "
             f"unless {config.witness_threshold} of them are running."
