@@ -14,14 +14,13 @@ from quorumseal.audit.catalog import EXCEPTION_QUERIES
 from quorumseal.audit.rows import exceptions_in
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
-from quorumseal.messages.holders import describe_waits
 from quorumseal.pages.organization import OrganizationView
 from quorumseal.pages.release import ReleaseView
 from quorumseal.pages.release_list import add_up, row_of, waiting_rows
 from quorumseal.pages.rendering import PageLayout, render
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.statements.policy_settings import is_demo, threshold_keys_of
+from quorumseal.statements.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 
 TOO_LARGE: Final = "limit.size"
@@ -54,10 +53,7 @@ class PageHandlers:
 
     def release(self) -> Response:
         """Render a release. It has no approval links, because any reader could use or forward them."""
-        page = ReleaseView(self._record())
-        if page.record.product in threshold_keys_of(self._snapshot.state.policy):
-            page.waits = describe_waits(self._snapshot.context.find_waiting(page.name))
-        return self._page("release", page=page)
+        return self._page("release", page=ReleaseView(self._record()))
 
     def people(self) -> Response:
         """Render the signers and rules of the active policy."""

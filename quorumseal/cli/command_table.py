@@ -52,6 +52,7 @@ class CommandModule(Protocol[_Options]):
 _VERIFY: Final = "quorumseal.verification"
 _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
+_SERVICE: Final = "signer_agent.service"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANIZATION: Final = "signer_agent.organization"
 _TEAM: Final = "signer_agent.team"
@@ -75,7 +76,7 @@ COMMANDS: Final = {
     "hold": Command(f"{_REQUESTS}.hold_command", "Request a temporary hold on a release"),
     "report": Command(f"{_REQUESTS}.report_command", "Submit the incident report for a break-glass release"),
 
-    "list": Command(f"{_DECISIONS}.list_command", "List releases, starting with those waiting for you"),
+    "list": Command(f"{_SERVICE}.list_command", "List releases, starting with those waiting for you"),
     "review": Command(f"{_DECISIONS}.review_command", "Review a request without signing it"),
     "approve": Command(f"{_DECISIONS}.approve_command", "Review and approve a request"),
     "reject": Command(f"{_DECISIONS}.reject_command", "Reject a request, or veto a break-glass release"),
@@ -86,8 +87,8 @@ COMMANDS: Final = {
     "submit": Command(f"{_RELEASES}.submit_command", "Submit statements signed on an air-gapped computer"),
 
     "join": Command(f"{_ORGANIZATION}.join_command", "Join an organization with an invitation"),
-    "agent run": Command("signer_agent.service.run_command", "Verify and cosign the log continuously"),
-    "agent token": Command("signer_agent.service.token_command", "Print an API token for gRPC tools"),
+    "agent run": Command(f"{_SERVICE}.run_command", "Verify and cosign the log continuously"),
+    "agent token": Command(f"{_SERVICE}.token_command", "Print an API token for gRPC tools"),
     "team add": Command(f"{_TEAM}.add_command", "Invite a new signer, and add them to the policy"),
     "team remove": Command(f"{_TEAM}.remove_command", "Remove a signer, and hand over their duties"),
     "team roles": Command(f"{_TEAM}.roles_command", "Set a signer's roles, for example to cover a vacation"),
@@ -136,7 +137,7 @@ COMMANDS: Final = {
 }
 # fmt: on
 _DOCTOR_CHECKS: Final = {
-    "agent": "signer_agent.service.doctor_checks",
+    "agent": f"{_SERVICE}.doctor_checks",
     "coordinator": f"{_OPERATOR}.doctor_checks",
 }
 """``doctor`` is the only command that both programs implement."""

@@ -1,16 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
 """Explains a duty, including the rule that keeps work from finishing."""
 
-from quorumseal.messages.errors import explain_to_member
-from quorumseal.record.next_steps import NextStep
+from typing import Final
+
+from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
-from quorumseal.terminal.duty_text import situation_text
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.duty_text import remark_text, severity_of, situation_text
 from quorumseal.terminal.summary_line import Viewer
+
+_CLEAR_FROM_STATUS: Final = (PendingAction.REPORT, PendingAction.PUBLISH, PendingAction.RATIFY)
 
 
 def explain_duty(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str:
     """Say in complete sentences why a step is needed."""
-    situation = situation_text(step, record, viewer)
+    return _with_refusal(situation_text(step, record, viewer), step)
+
+
+def list_remarks(record: ReleaseRecord) -> list[tuple[Severity, str]]:
+    """Return what a screen must add to a release's status to explain its next steps, most urgent first."""
+    remarks = []
+    for step in reversed(record.next_steps):
+        remark = remark_text(step, record)
+        if remark and step.action not in _CLEAR_FROM_STATUS:
+            remarks.append((severity_of(step), _with_refusal(remark, step)))
+    return list(dict.fromkeys(remarks))
+
+
+def _with_refusal(text: str, step: NextStep) -> str:
     if step.refusal is None:
-        return situation
-    return f"{situation} {explain_to_member(step.refusal).reason}."
+        return text
+
+    from quorumseal.messages.errors import explain_to_member  # This import is slow.
+
+    return f"{text} {explain_to_member(step.refusal).reason}."

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Prepares the page that shows a single release."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Final
 
-from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
+from quorumseal.messages.duties import list_remarks
 from quorumseal.pages.release_list import badge_of, is_routine
 from quorumseal.record.finding_types import Finding, git_commits
-from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
@@ -16,10 +16,11 @@ from quorumseal.record.timeline import WITNESSED, TimelineEvent
 from quorumseal.replay.stops import witness_owner
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
-from quorumseal.terminal.duty_text import find_command
+from quorumseal.terminal.duty_text import command_text, purpose_text
 from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.holder_text import advise_holders
 from quorumseal.terminal.record_screen import exceptions_of
-from quorumseal.terminal.summary_line import Viewer, request_line, verdict_line
+from quorumseal.terminal.summary_line import Viewer, interrupted_requests, request_line, verdict_line
 
 MAX_EVENTS: Final = 100
 """Limits the timeline, so that a signer cannot make the page too large to display by adding events."""
@@ -61,8 +62,6 @@ class ReleaseView:
         self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
         self.deliveries = [(delivery, *describe_delivery(delivery)) for delivery in record.deliveries]
         self.events = record.timeline[-MAX_EVENTS:]
-        self.waits: Sequence[UserFacingError] = ()
-        """What the release key's signature is waiting for. Only a running coordinator knows that."""
         self._found: set[SharedFinding] = {
             finding for request in record.requests for finding in request.findings
         }
@@ -92,7 +91,10 @@ class ReleaseView:
             is_provisional = verdict.break_glass and verdict.state is ReleaseState.APPROVED
             more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
             yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
-        yield from (Banner(Severity.WAITING, f"{wait.reason}.") for wait in self.waits)
+        for request in interrupted_requests(record):
+            symbol = Severity.WAITING if request.action.releases else "stop"
+            yield Banner(symbol, request_line(record, request, Viewer())[1])
+        yield from (Banner(severity, remark) for severity, remark in list_remarks(record))
         for delivery in record.deliveries_in(DeliveryState.NOT_WITHDRAWN):
             yield Banner(Severity.CRITICAL, f"Users may still get this release from {delivery.target}.")
         for request in self.requests:
@@ -108,29 +110,23 @@ class ReleaseView:
 
         While an emergency is open, its steps replace those of the regular request that it escalates.
         """
-        if self.record.late_vetoers and not self.record.open_requests:
-            command = f"quorumseal hold {self.name} --reason TEXT"
-            yield SuggestedCommand(
-                who=self.record.late_vetoers, label="to suspend it:", command=command, decides=None
-            )
-
         hidden = {request.escalates for request in self.record.open_requests if request.escalates}
-        for step in (step for step in reversed(self.record.next_steps) if step.request not in hidden):
-            if step.action is PendingAction.WITNESS:
-                label, command = "to cosign the log as a witness:", f"quorumseal wait {self.name}"
-                yield SuggestedCommand(who=step.signers, label=label, command=command, decides=None)
-                continue
-            if not step.signers:
-                continue
+        steps = (step for step in reversed(self.record.next_steps) if step.request not in hidden)
+        yield from dict.fromkeys(self._suggest(step) for step in steps if step.signers)
 
-            if suggestion := find_command(step, self.record, Viewer(name=step.signers[0])):
-                label, command = suggestion
-                is_emergency = step.request and self.record.request(step.request).kind == "break-glass"
-                by_phone = PendingAction.VETO if is_emergency else PendingAction.DECIDE
-                decides = step.request if step.action is by_phone else None
-                yield SuggestedCommand(
-                    who=step.signers, label=label[0].lower() + label[1:], command=command, decides=decides
-                )
+    def _suggest(self, step: NextStep) -> SuggestedCommand:
+        if step.action is PendingAction.ATTEND_HOLDER:
+            label, command = advise_holders(step.holders)
+            return SuggestedCommand(who=(), label=label, command=command, decides=None)
+
+        is_emergency = self.record.request(step.request or "").kind == "break-glass"
+        by_phone = PendingAction.VETO if is_emergency else PendingAction.DECIDE
+        return SuggestedCommand(
+            who=step.signers,
+            label=f"to {purpose_text(step, self.record)}:",
+            command=command_text(step, self.record),
+            decides=step.request if step.action is by_phone else None,
+        )
 
     def is_new_day(self, number: int) -> bool:
         """Return whether the event at this index needs a date heading.

@@ -9,11 +9,13 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.record.finding_types import Finding
-from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.terminal.delivery_text import delivery_summary
+from quorumseal.terminal.duty_text import purpose_text
+from quorumseal.terminal.summary_line import interrupted_requests
 
 
 class Badge(Frozen, kw_only=False):
@@ -35,15 +37,12 @@ _BADGES: Final = {
     ReleaseState.LAPSED: Badge("stop", "No longer valid"),
 }
 _BREAK_GLASS: Final = Badge("glass", "Break-glass")
-_PENDING_ACTION_TEXTS: Final = {
-    PendingAction.REPORT: "to submit the incident report",
-    PendingAction.RATIFY: "to request ratification",
-    PendingAction.ESCALATE_AGAIN: "to request the emergency release again",
-    PendingAction.PUBLISH: "to publish it",
-    PendingAction.REQUEST_AGAIN: "to request approval again",
-    PendingAction.REPEAT: "to resume the request",
+_TASKS: Final = {
+    PendingAction.WAIT: "the end of the hold",
     PendingAction.RERUN_JOB: "to rerun the CI job",
+    PendingAction.CANNOT_FINISH: "to change the policy, because nobody can finish it",
 }
+"""What a row is waiting for, where the purpose of the step's command would not say it."""
 
 
 class ReleaseRow(Frozen):
@@ -82,6 +81,7 @@ class WaitingRow(Frozen):
     """A phrase that describes the pending action, or an empty string if the request is waiting for approvals.
     """
     until: datetime | None
+    needs_approvals: bool = False
 
 
 def badge_of(record: ReleaseRecord) -> Badge:
@@ -92,6 +92,12 @@ def badge_of(record: ReleaseRecord) -> Badge:
         return Badge("ended", "Ended by coordinator")
 
     verdict = record.verdict
+    if verdict.validity is None and record.request(record.main_request).is_interrupted:
+        return Badge("ended", "Interrupted")
+    for request in interrupted_requests(record):
+        if verdict.state is ReleaseState.APPROVED and not request.action.releases:
+            return Badge("stop", f"{request.noun.capitalize()} interrupted")
+
     is_alive = verdict.state in (ReleaseState.WAITING, ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED)
     return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
 
@@ -126,7 +132,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
     return ReleaseRow(
         product=record.product,
         version=record.version,
-        badge=_badge_of_open_request(about, record) if about else badge_of(record),
+        badge=_badge_of_open_request(about, record) if about and about.is_open else badge_of(record),
         delivery=delivery_summary(record),
         worst=min(
             found, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
@@ -147,29 +153,49 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
 
 
 def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
-    """Return a row for each open request or, if there is none, for the most urgent pending action.
+    """Return a row for the most urgent duty of each unfinished request.
 
     An emergency and the regular request that it escalates share one row.
     """
-    rows = []
-    for request in record.open_requests:
-        task = (
-            "the end of the veto window"
-            if request.veto_deadline
-            else "to ratify it"
-            if request.ratifies
-            else ""
+    hidden = {request.escalates for request in record.open_requests}
+    most_urgent = {step.request: step for step in record.next_steps if not step.is_optional}
+    return [_waiting_row(record, step) for digest, step in most_urgent.items() if digest not in hidden]
+
+
+def _waiting_row(record: ReleaseRecord, step: NextStep) -> WaitingRow:
+    request = record.request(step.request or "")
+    release = row_of(record, request)
+    if step.action is PendingAction.VETO:
+        return WaitingRow(
+            release=release,
+            awaits=(),
+            task="the end of the veto window",
+            until=request.veto_deadline or record.as_of,
         )
-        # An emergency needs its approvals now, however long its request stays open.
-        deadline = record.as_of if request.action is Action.BREAK_GLASS else request.deadline
-        row, due = row_of(record, request), request.veto_deadline or deadline
-        rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=due))
-    if rows or not record.next_steps:
-        return rows
-    step = max(record.next_steps, key=lambda step: list(PendingAction).index(step.action))
-    until = None if step.action is PendingAction.REPORT else record.verdict.until
-    task = _PENDING_ACTION_TEXTS.get(step.action, "to cosign the log")
-    return [WaitingRow(release=row_of(record), awaits=step.signers, task=task, until=until)]
+
+    needs_approvals = step.action is PendingAction.DECIDE
+    if needs_approvals:
+        task = "to ratify it" if request.ratifies else ""
+    else:
+        task = _TASKS.get(step.action) or f"to {purpose_text(step, record)}"
+    return WaitingRow(
+        release=release,
+        awaits=step.signers,
+        task=task,
+        until=_find_due_time(record, step),
+        needs_approvals=needs_approvals,
+    )
+
+
+def _find_due_time(record: ReleaseRecord, step: NextStep) -> datetime | None:
+    request = record.request(step.request or "")
+    if step.action is PendingAction.REPORT:
+        return None
+    if request.end_reason is EndReason.COMMITTED or step.action is PendingAction.RATIFY:
+        return record.verdict.until
+
+    # An emergency needs its approvals now, however long its request stays open.
+    return record.as_of if request.action is Action.BREAK_GLASS else request.deadline
 
 
 class Totals(Frozen):

@@ -9,6 +9,7 @@ from typing import Final
 from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
+from quorumseal.record.severity import Severity
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.holder_text import advise_holders, describe_holders
@@ -23,34 +24,69 @@ from quorumseal.terminal.summary_line import (
 )
 
 _PURPOSES_AND_COMMANDS: Final = {
-    PendingAction.WAIT: ("check again when the hold has ended", "show {release}"),
-    PendingAction.REPORT: ("submit the incident report", "report {release} --reason TEXT"),
-    PendingAction.REPLACE_BUNDLE: ("download the bundle that replaces the emergency's", "fetch {release}"),
-    PendingAction.PUBLISH: ("deliver it now", "publish {release}"),
-    PendingAction.REQUEST_AGAIN: ("request approval of the same files again", "request {release}"),
-    PendingAction.REPEAT: ("request it again", "request {release}"),
-    PendingAction.RERUN_JOB: ("see the request once the CI job has run again", "show {release}"),
-    PendingAction.RATIFY: ("request the ratification", "request {release}"),
+    PendingAction.WAIT: ("check {it} again when the hold has ended", "show {release}"),
+    PendingAction.REPORT: ("submit the incident report{for_release}", "report {release} --reason TEXT"),
+    PendingAction.REPLACE_BUNDLE: ("download the permanent bundle{for_release}", "fetch {release}"),
+    PendingAction.PUBLISH: ("deliver {it} now", "publish {release}"),
+    PendingAction.REQUEST_AGAIN: (
+        "request approval of the same files again{for_release}",
+        "request {release}",
+    ),
+    PendingAction.REPEAT: ("request {it} again", "request {release}"),
+    PendingAction.RERUN_JOB: ("see the request{for_release} once the CI job has run again", "show {release}"),
+    PendingAction.RATIFY: ("request the ratification{for_release}", "request {release}"),
     PendingAction.CANNOT_FINISH: ("change the policy", "policy edit"),
     PendingAction.WITNESS: ("cosign the log as a witness", "wait {release}"),
-    PendingAction.VETO: ("veto it", "reject {release}{selector} --reason TEXT"),
-    PendingAction.DECIDE: ("review and approve it", "approve {release}{selector}"),
-    PendingAction.ESCALATE_AGAIN: ("declare the emergency again", "break-glass {release} --reason TEXT"),
-    PendingAction.OBJECT_AGAIN: ("object to it again", "reject {release} --request {request} --reason TEXT"),
-    PendingAction.REVOKE: ("revoke it", "revoke {release} --reason TEXT"),
-    PendingAction.HOLD: ("suspend it", "hold {release} --reason TEXT"),
+    PendingAction.VETO: ("veto {it}", "reject {release}{selector} --reason TEXT"),
+    PendingAction.DECIDE: ("review and approve {it}", "approve {release}{selector}"),
+    PendingAction.ESCALATE_AGAIN: (
+        "declare the emergency{for_release} again",
+        "break-glass {release} --reason TEXT",
+    ),
+    PendingAction.OBJECT_AGAIN: (
+        "object to {it} again",
+        "reject {release} --request {request} --reason TEXT",
+    ),
+    PendingAction.REVOKE: ("revoke {it}", "revoke {release} --reason TEXT"),
+    PendingAction.HOLD: ("suspend {it}", "hold {release} --reason TEXT"),
 }
+_WARNINGS: Final = (
+    PendingAction.CANNOT_FINISH,
+    PendingAction.OBJECT_AGAIN,
+    PendingAction.REVOKE,
+    PendingAction.HOLD,
+)
+
+
+def severity_of(step: NextStep) -> Severity:
+    """Return the symbol for the sentences that explain a step."""
+    if step.is_optional:
+        return Severity.FACT
+    return Severity.WARNING if step.action in _WARNINGS else Severity.WAITING
 
 
 def situation_text(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str:
     """Say in complete sentences why a step is needed. ``messages.duties`` adds the rule that refuses."""
-    release = f"{record.product} {record.version}"
     request = record.request(step.request or "")
     _, status = request_line(record, request, viewer)
     if request.digest == record.main_request:
         _, status = verdict_line(record, viewer)
 
+    remark = remark_text(step, record)
+    if step.action is PendingAction.RERUN_JOB:
+        return f"{status} {remark}"
+    return remark or status
+
+
+def remark_text(step: NextStep, record: ReleaseRecord) -> str | None:
+    """Say why a step is needed, or return None if the status of its request says it all."""
+    release = f"{record.product} {record.version}"
+    request = record.request(step.request or "")
+    is_approved = request.digest == record.main_request and record.verdict.state is ReleaseState.APPROVED
+
     match step.action:
+        case PendingAction.WAIT:
+            return f"{request_name(record, request)} has to wait."
         case PendingAction.REPORT:
             return f"The break-glass release of {release} needs an incident report."
         case PendingAction.REPLACE_BUNDLE:
@@ -62,35 +98,43 @@ def situation_text(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str
             return f"The coordinator reports that the signing of {release} is waiting for {holders}."
         case PendingAction.PUBLISH:
             return f"{release} is approved, but its delivery needs a go-ahead."
-        case PendingAction.REQUEST_AGAIN if (
-            request.digest == record.main_request and record.verdict.state is ReleaseState.APPROVED
-        ):
+        case PendingAction.REQUEST_AGAIN if is_approved:
             return (
                 f"The coordinator reports that {release} is not signed. The release key needs new approvals."
             )
         case PendingAction.RATIFY:
             return ratification_text(record) or f"The break-glass release of {release} expired unratified."
         case PendingAction.RERUN_JOB if request.is_interrupted:
-            return f"{status} If the coordinator does not resume it within a minute, rerun the CI job."
+            return "If the coordinator does not resume it within a minute, rerun the CI job."
         case PendingAction.RERUN_JOB:
-            return f"{status} To request it again, rerun the CI job, or push its tag again."
+            return "To request it again, rerun the CI job, or push its tag again."
         case PendingAction.CANNOT_FINISH:
             return f"{request_name(record, request)} cannot be finished."
         case PendingAction.OBJECT_AGAIN:
-            return f"Your objection never reached the log. {status}"
-    return status
+            return f"Your objection never reached the log. {request_name(record, request)} is still open."
+        case PendingAction.HOLD | PendingAction.REVOKE if request.action.releases and not record.late_vetoers:
+            return f"Your objection never reached the log, and {release} has been approved."
+    return None
 
 
-def purpose_text(step: NextStep, record: ReleaseRecord) -> str:
+def purpose_text(step: NextStep, record: ReleaseRecord, *, names_release: bool = False) -> str:
     """Return what a step achieves, as a phrase that can follow the word "to"."""
     if step.action is PendingAction.ATTEND_HOLDER:
         return "contribute to the signature"
 
     request = record.request(step.request or "")
+    template, _ = _PURPOSES_AND_COMMANDS[step.action]
     if step.action is PendingAction.DECIDE and request.ratifies and not request.overrides:
-        return "review and ratify it"
+        template = "review and ratify {it}"
+    elif step.action is PendingAction.DECIDE and not request.action.releases and names_release:
+        template = f"review and approve the {request.noun}{{for_release}}"
 
-    purpose, _ = _PURPOSES_AND_COMMANDS[step.action]
+    release = f"{record.product} {record.version}"
+    if names_release:
+        purpose = template.format(it=release, for_release=f" for {release}")
+    else:
+        purpose = template.format(it="it", for_release="")
+
     if not step.needs_files:
         return purpose
     is_new_build = step.action in (PendingAction.REPEAT, PendingAction.ESCALATE_AGAIN)
@@ -116,7 +160,9 @@ def command_text(step: NextStep, record: ReleaseRecord) -> str:
     return " ".join(["quorumseal", arguments, *step.options])
 
 
-def find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
+def find_command(
+    step: NextStep, record: ReleaseRecord, viewer: Viewer, *, names_release: bool = False
+) -> tuple[str, str] | None:
     """Return the label and the command for a step, or None if the viewer has nothing to do about it.
 
     A command for someone else omits the viewer's options.
@@ -125,7 +171,7 @@ def find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple
         label, command = advise_holders(step.holders)
         return label, command + viewer.options if viewer.name in step.signers else command
 
-    purpose = purpose_text(step, record)
+    purpose = purpose_text(step, record, names_release=names_release)
     command = command_text(step, record)
     is_for_anyone = step.action in (PendingAction.WAIT, PendingAction.RERUN_JOB)
     if is_for_anyone or (viewer.name in step.signers and step.action is not PendingAction.WITNESS):
@@ -140,18 +186,22 @@ def find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple
     return f"To {purpose}, ask {names_text(step.signers, 'or', limit=4)} to run:", command
 
 
-def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
-    """Return the closing lines of a screen as pairs of a label and a command, with the most urgent one last.
-
-    The viewer is allowed to run each command, unless its label says that someone else must run it.
-    """
+def duty_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
+    """Return a label and a command for each of a release's next steps, with the viewer's own steps last."""
     labels = {}
     for step in sorted(record.next_steps, key=lambda step: viewer.name in step.signers):
         if suggestion := find_command(step, record, viewer):
             label, command = suggestion
             labels[command] = label
-    duties = [(label, command) for command, label in labels.items()]
+    return [(label, command) for command, label in labels.items()]
 
+
+def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
+    """Return the closing lines of a screen as pairs of a label and a command, with the most urgent one last.
+
+    The viewer is allowed to run each command, unless its label says that someone else must run it.
+    """
+    duties = duty_commands(record, viewer)
     if record.is_stopped:
         return [status_command(viewer), *duties]
     if record.verdict.state is ReleaseState.REJECTED:

@@ -43,6 +43,7 @@ from quorumseal.terminal.screen import MAX_QUOTED_LINES, Screen
 from quorumseal.terminal.summary_line import (
     Viewer,
     awaited_text,
+    interrupted_requests,
     ratification_text,
     request_line,
     verdict_line,
@@ -62,13 +63,19 @@ _LABEL_COLUMNS: Final = len("Requested by")
 
 
 def draw_record(
-    screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False, note: str = ""
+    screen: Screen,
+    record: ReleaseRecord,
+    viewer: Viewer,
+    *,
+    remarks: Sequence[tuple[Severity, str]] = (),
+    explain: bool = False,
+    note: str = "",
 ) -> None:
     """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests.
 
     A ``note`` says what is still pending apart from the release's own status, and follows the verdict.
     """
-    draw_verdict(screen, record, viewer)
+    draw_verdict(screen, record, viewer, remarks)
     if note:
         screen.say(Severity.WAITING, note)
     main = record.request(record.main_request)
@@ -167,12 +174,16 @@ def draw_own_findings(
         screen.say(Severity.UNKNOWN, " ".join([*sentences, *["Read the diff."] * has_diff]), indent=GAP)
 
 
-def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
-    """Draw a release's status, followed by the status of any other open requests for that release."""
+def draw_verdict(
+    screen: Screen, record: ReleaseRecord, viewer: Viewer, remarks: Sequence[tuple[Severity, str]] = ()
+) -> None:
+    """Draw a release's status, its other unfinished requests, and the ``remarks`` from ``list_remarks``."""
     screen.say(*verdict_line(record, viewer))
     _draw_other_requests(screen, record, viewer)
     if unratified := ratification_text(record):
         screen.say(Severity.WARNING, unratified)
+    for severity, remark in remarks:
+        screen.say(severity, remark)
 
 
 def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
@@ -183,13 +194,8 @@ def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, 
         is_described = is_main and record.verdict.state is ReleaseState.WAITING
         if not is_described and not (indent and request.ratifies and record.verdict.ratify_by):
             screen.say(*request_line(record, request, viewer), indent=indent)
-    resuming = (PendingAction.REPEAT, PendingAction.HOLD, PendingAction.REVOKE, PendingAction.RERUN_JOB)
-    interrupted = (
-        record.request(step.request or "") for step in record.next_steps if step.action in resuming
-    )
-    described = {own.action for own in record.open_requests}
-    newest = {own.action: own for own in interrupted if own is not main and own.action not in described}
-    for request in newest.values():
+
+    for request in interrupted_requests(record):
         screen.say(Severity.WAITING, request_line(record, request, viewer)[1], indent=indent)
 
 
@@ -218,6 +224,11 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
         warnings = record.verdict.critical_count + record.verdict.warning_count
         if warnings and severity is Severity.WAITING:
             status += f"; {count_text(warnings, 'warning')}"
+        owed = {step.action for step in record.next_steps if not step.is_optional}
+        if owed and severity is Severity.FACT:
+            severity = Severity.WAITING
+        if PendingAction.CANNOT_FINISH in owed:
+            status += "; needs the administrators"
         if summary := delivery_summary(record):
             status += f"; {summary}"
         delivery_severities = {describe_delivery(delivery)[0] for delivery in record.deliveries}

@@ -91,9 +91,7 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             if objectors := find_ratification_veto(record.requests):
                 waiting += f"; {names_text(objectors)} rejected its ratification"
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{waiting}"
-        case ReleaseState.APPROVED if any(
-            request.is_open and not request.action.releases for request in record.requests
-        ):
+        case ReleaseState.APPROVED if is_being_stopped(record):
             return Severity.WARNING, f"is still valid{bundle}"
         case ReleaseState.APPROVED if main.overrides:
             vetoers = names_text(main.overrides, you=viewer.name)
@@ -109,6 +107,25 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             return Severity.PROVED, f"is approved{bundle}"
         case _:
             return _stopped_text(record, main, until)
+
+
+def interrupted_requests(record: ReleaseRecord) -> list[RequestRecord]:
+    """Return the unfinished work that neither the verdict nor an open request shows, once for each action."""
+    by_action = {}
+    for step in record.next_steps:
+        request = record.request(step.request or "")
+        is_undecided = not request.is_open and request.end_reason is not EndReason.COMMITTED
+        if is_undecided and not step.is_optional and request.digest != record.main_request:
+            by_action[request.action] = request
+    return list(by_action.values())
+
+
+def is_being_stopped(record: ReleaseRecord) -> bool:
+    """Return whether a hold or revocation of a release is open, was interrupted, or is owed by someone."""
+    pending = (*record.open_requests, *interrupted_requests(record))
+    if any(not request.action.releases for request in pending):
+        return True
+    return any(step.action in (PendingAction.HOLD, PendingAction.REVOKE) for step in record.next_steps)
 
 
 def _stopped_text(record: ReleaseRecord, main: RequestRecord, until: str) -> tuple[Severity, str]:

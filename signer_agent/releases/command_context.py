@@ -12,6 +12,7 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
+from quorumseal.messages.duties import list_remarks
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
@@ -240,7 +241,7 @@ class CommandContext:
             return report.exit_code
         report.draw(self.screen, self.agent)
         if not self.explain_transfer_file() and record is not None and not report.approved:
-            draw_verdict(self.screen, record, self.viewer)
+            draw_verdict(self.screen, record, self.viewer, list_remarks(record))
             if record.is_stopped:
                 self._draw_after_stop(record)
             else:

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import NamedTuple
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
@@ -37,7 +38,12 @@ def read_unfinished(agent: Agent) -> list[ReleaseRecord]:
 
 def duties_of(name: str, records: Iterable[ReleaseRecord]) -> list[Duty]:
     """Return what a signer owes, most urgent first."""
-    duties = [Duty(record, step) for record in records for step in record.next_steps if step.is_owed_by(name)]
+    duties = []
+    for record in records:
+        for step in record.next_steps:
+            if step.is_owed_by(name):
+                own_reports = tuple(holder for holder in step.holders if holder.name == name)
+                duties.append(Duty(record, replace(step, holders=own_reports)))
     return sorted(duties, key=_urgency)
 
 

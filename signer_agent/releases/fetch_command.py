@@ -10,6 +10,9 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
+from quorumseal.messages.duties import list_remarks
+from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.replay.ceremony_state import CeremonyState
@@ -18,12 +21,13 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.image_file_split import images_in
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.files import check_usable_names, on_os_error, replace_file
+from quorumseal.terminal.duty_text import duty_commands
+from quorumseal.terminal.record_screen import draw_verdict
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import verdict_line
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.air_gap.transfer import write_log_export
-from signer_agent.releases.awaited_holders import fetch_waits
 from signer_agent.releases.bundle_download import STATUS_NAME, fetch_published
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
@@ -130,8 +134,6 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
     _remember_ratified_bundle(context, ceremony)
     record = context.record(release)
     has_files, command = _verify_command(context, ceremony, directory, bundle, status)
-    is_unsigned = published.signing_delay is not None
-    waits = fetch_waits(context.agent, ceremony.release) if is_unsigned else []
     if context.as_json:
         print_json(
             {
@@ -141,31 +143,41 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
                 "status": status,
                 "signatures": signatures,
                 "signing_delay": published.signing_delay,
-                "awaited_holders": plain(waits[0].holders if waits else ()),
+                "awaited_holders": plain([holder for step in record.next_steps for holder in step.holders]),
                 "verify": command,
             }
         )
         return
     screen = context.screen
     screen.say(Severity.PROVED, f"Downloaded and verified {shell_quote(bundle)} and {shell_quote(status)}.")
-    if (verdict := verdict_line(record, context.viewer))[0] is not Severity.PROVED:
-        screen.say(*verdict)
+    severity, _ = verdict_line(record, context.viewer)
+    if severity is not Severity.PROVED or record.next_steps:
+        draw_verdict(screen, record, context.viewer, list_remarks(record))
     if signatures:
         name = shell_quote(signatures)
         screen.say(Severity.FACT, f"Also downloaded {name}, for verification with other tools.")
     screen.add(
         f"Distribute {'all of these' if signatures else 'both'} files together with the release files."
     )
-    if waits:
-        screen.say(Severity.WARNING, f"{waits[0].reason}. To get the signature files, fetch again later.")
-        screen.command(waits[0].next_step, waits[0].command)
-    elif is_unsigned:
-        cause = visible(published.signing_delay or "the release key is still signing")
-        advice = "Run this command again later, or notify the operator."
-        screen.say(Severity.WARNING, f"The signature files are not available yet: {cause}. {advice}")
+    if published.signing_delay is not None:
+        screen.say(Severity.WARNING, _explain_missing_signatures(record, published.signing_delay))
+
     screen.line()
+    for label, duty_command in duty_commands(record, context.viewer):
+        screen.command(label, duty_command)
     purpose = "To verify the release as a user would"
     screen.command(f"{purpose}:" if has_files else f"{purpose}, add the release files and run:", command)
+
+
+def _explain_missing_signatures(record: ReleaseRecord, delay: str) -> str:
+    """Advise waiting only if nobody has to act, because waiting alone would then never help."""
+    unrelated = (PendingAction.REPORT, PendingAction.PUBLISH)
+    if any(step.action not in unrelated for step in record.next_steps):
+        return "The signature files are not available yet. Fetch again after the steps below."
+
+    cause = visible(delay or "the release key is still signing")
+    advice = "Run this command again later, or notify the operator."
+    return f"The signature files are not available yet: {cause}. {advice}"
 
 
 def _remember_ratified_bundle(context: CommandContext, fetched: CeremonyState) -> None:

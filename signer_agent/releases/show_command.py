@@ -7,11 +7,10 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
-from quorumseal.record.release_record import ReleaseState
+from quorumseal.messages.duties import list_remarks
 from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
-from signer_agent.releases.awaited_holders import fetch_waits
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.confirmations import examine_stops, stops_of
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
@@ -41,15 +40,19 @@ def run(options: Options) -> int:
         stops = stops_of(context.agent, (request.digest for request in record.requests))
         stops += [veto.stored for veto in list_vetoes(context.agent.history, *options.release)]
         report = examine_stops(context.agent, stops)
-        is_approved = record.verdict.state is ReleaseState.APPROVED
-        waits = fetch_waits(context.agent, f"{record.product}@{record.version}") if is_approved else []
         if context.as_json:
             answer = {"record": plain(record), "current": context.agent.is_current}
-            answer["awaited_holders"] = plain(waits[0].holders if waits else ())
+            answer["awaited_holders"] = plain(
+                [holder for step in record.next_steps for holder in step.holders]
+            )
             print_json({**answer, **report.to_json(ExitCode.DONE)})
         else:
-            note = " ".join(filter(None, [report.summary, *(f"{wait.reason}." for wait in waits)]))
-            draw_record(context.screen, record, context.viewer, explain=options.explain, note=note)
-            for wait in waits:
-                context.screen.command(wait.next_step, wait.command)
+            draw_record(
+                context.screen,
+                record,
+                context.viewer,
+                remarks=list_remarks(record),
+                explain=options.explain,
+                note=report.summary,
+            )
     return ExitCode.DONE

@@ -12,6 +12,7 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
 from quorumseal.frozen import plain, replace
+from quorumseal.messages.duties import list_remarks
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.statements.notes import Objection
@@ -84,7 +85,7 @@ def run(options: Options) -> int:
     if context.as_json:
         print_json({"record": plain(record)})
     else:
-        draw_verdict(context.screen, record, context.viewer)
+        draw_verdict(context.screen, record, context.viewer, list_remarks(record))
         draw_next_steps(context.screen, record, context.viewer)
     if record.late_vetoers:
         return ExitCode.REFUSED
@@ -106,7 +107,7 @@ def _wait_until_decided(context: CommandContext, release: ReleaseId, end: float)
         if not is_open or time.monotonic() >= end:
             return record
         if not seconds and not context.as_json and sys.stdout.isatty():
-            draw_verdict(context.screen, record, context.viewer)
+            draw_verdict(context.screen, record, context.viewer, list_remarks(record))
         seconds = _MAX_RPC_SECONDS
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the agent as a long-lived service, and diagnoses problems with it.
+"""Runs the agent as a long-lived service, and tells its owner what needs their attention.
 
 ``run_command`` implements ``quorumseal agent run``, which updates the replica and cosigns the log in a loop.
 After each update, ``auto_approval`` lets a machine signer approve releases that match its own builds, and the
@@ -9,5 +9,5 @@ If the policy assigns targets to the agent, the loop also runs ``signer_agent.pu
 hold a key share, run the monitor, and check the hosted approval page (``page_integrity``).
 
 ``token_command`` prints a token for gRPC tools. ``doctor_checks`` contains the checks that ``quorumseal
-doctor`` runs for an agent.
+doctor`` runs for an agent. ``list_command`` shows what the owner owes, including ``holder_duties``.
 """

@@ -21,16 +21,19 @@ from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
+from quorumseal.messages.duties import explain_duty
 from quorumseal.messages.formatting import fill_template, unconfirmed_texts
 from quorumseal.messages.policy_warnings import ADD_ACCOUNT_HINT, JOB_WITHOUT_ACCOUNT
 from quorumseal.platforms.files import find_directory_fix
 from quorumseal.platforms.support import check_unix
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_warnings import RENEWAL_NOTICE, find_jobs_without_account
-from quorumseal.policy.threshold_keys import find_unaccepted
+from quorumseal.record.next_steps import PendingAction
 from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys
 from quorumseal.statements.notes import Objection, require_readable
 from quorumseal.statements.policy_settings import threshold_keys_of
+from quorumseal.terminal.duty_text import command_text, purpose_text
+from quorumseal.terminal.summary_line import Viewer
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -39,10 +42,11 @@ from signer_agent.publisher.publisher import own_targets
 from signer_agent.publisher.target_command import search_path
 from signer_agent.publisher.write_access import find_directory, read_write_access
 from signer_agent.release_key.threshold.accept_command import open_share
-from signer_agent.release_key.threshold.share_files import ShareFiles
 from signer_agent.releases.awaited_holders import fetch_waits
+from signer_agent.releases.duties import duties_of, read_unfinished
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_cosigner_name
+from signer_agent.service.holder_duties import describe_unaccepted
 
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
@@ -59,6 +63,7 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
                 _examine_witness,
                 _examine_policy,
                 _examine_release_keys,
+                _examine_duties,
                 _examine_holder,
                 _examine_publisher,
             ):
@@ -173,17 +178,28 @@ def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:
     yield from (warning(wait.reason, wait.next_step, wait.command) for wait in fetch_waits(agent))
 
 
+def _examine_duties(agent: Agent) -> Iterator[DiagnosticResult]:
+    """Repeat the owner's duties. An open request is no problem, and other checks cover the holders."""
+    omitted = (PendingAction.DECIDE, PendingAction.VETO, PendingAction.ATTEND_HOLDER)
+    viewer = Viewer(name=agent.settings.name)
+    for record, step in duties_of(agent.settings.name, read_unfinished(agent)):
+        if step.action not in omitted:
+            message = explain_duty(step, record, viewer).removesuffix(".")
+            command = command_text(step, record) + agent.home.option
+            yield warning(message, f"To {purpose_text(step, record)}", command)
+
+
 def _examine_holder(agent: Agent) -> Iterator[DiagnosticResult]:
     home, keys = agent.home, threshold_keys_of(agent.state.policy)
     products = [product for product, key in keys.items() if agent.settings.name in key.holders]
     if products and not home.is_running:
         yield failed_check("This key share holder is not running", "To start it", home.command("agent run"))
+
+    unaccepted = describe_unaccepted(agent)
     for product in products:
         open_share(product, keys[product], agent)
-        policies = ShareFiles(home).find_policies(product, keys[product], agent.history)
-        if find_unaccepted(policies, agent.state.policy, product):
-            message = f"You have not accepted {'a policy change' if policies else 'the key'} for {product}"
-            yield warning(message, "To review it", home.command("release-key accept"))
+        if product in unaccepted:
+            yield warning(unaccepted[product], "To review it", home.command("release-key accept"))
         else:
             yield passed_check(f"Your key share for {product} is readable, and there is nothing to accept")
 

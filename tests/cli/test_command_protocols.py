@@ -21,7 +21,6 @@ import quorumseal.cli.doctor_command
 import quorumseal.verification.trust_update_command
 import quorumseal.verification.verify_command
 import signer_agent.decisions.approve_command
-import signer_agent.decisions.list_command
 import signer_agent.decisions.reject_command
 import signer_agent.decisions.review_command
 import signer_agent.inspection.compare_command
@@ -51,6 +50,7 @@ import signer_agent.requests.report_command
 import signer_agent.requests.request_command
 import signer_agent.requests.revoke_command
 import signer_agent.service.doctor_checks
+import signer_agent.service.list_command
 import signer_agent.service.run_command
 import signer_agent.service.token_command
 import signer_agent.team.add_command
@@ -84,7 +84,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(quorumseal.verification.trust_update_command),
         command(quorumseal.verification.verify_command),
         command(signer_agent.decisions.approve_command),
-        command(signer_agent.decisions.list_command),
+        command(signer_agent.service.list_command),
         command(signer_agent.decisions.reject_command),
         command(signer_agent.decisions.review_command),
         command(signer_agent.inspection.compare_command),

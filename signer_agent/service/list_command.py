@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal list``, which lists open requests and recent releases."""
+"""Implements ``quorumseal list``, which lists the user's duties, and unfinished and recent releases."""
 
 from argparse import ArgumentParser, ArgumentTypeError
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
+from quorumseal.kernel.policy import Action
 from quorumseal.messages.duties import explain_duty
 from quorumseal.policy.proposal_review import blocked_signers_of
 from quorumseal.record.next_steps import PendingAction
@@ -17,7 +19,7 @@ from quorumseal.replay.ceremony_state import newest_releases
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.statements.policy_settings import products_of
 from quorumseal.suggestions import did_you_mean
-from quorumseal.terminal.duty_text import command_text, find_command
+from quorumseal.terminal.duty_text import command_text, find_command, severity_of
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
@@ -25,18 +27,25 @@ from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.confirmations import StopReport, examine_stops, newest_stops
 from signer_agent.releases.duties import Duty, duties_of, read_unfinished
 from signer_agent.releases.release_argument import ReleaseId
+from signer_agent.service.holder_duties import describe_unaccepted
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT: Final = """\
-List releases. Releases that need your approval come first, followed by those
-that are waiting for other people, and then the most recent ones. The list also
-says if a break-glass release or a policy change needs you. If the coordinator
-is unreachable, the list comes from your local copy of the log."""
+List what is waiting for you, with the command for each task. This includes
+approvals, interrupted requests, policy changes, and what a key share holder
+has to accept. Your releases come first, followed by those that are waiting for
+other people, and then the most recent ones. If the coordinator is unreachable,
+the list comes from your local copy of the log."""
 
 _DEFAULT_LIMIT: Final = 15
 _MAX_SHOWN_DUTIES: Final = 5
 _DECISIONS: Final = (PendingAction.DECIDE, PendingAction.VETO)
+_REPETITIONS: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
+_QUEUE_LABELS: Final = {
+    "approve": "To review and approve {count} releases, one at a time:",
+    "request": "To request {count} releases again, one at a time:",
+}
 
 
 class Options(AgentOptions):
@@ -61,6 +70,7 @@ def run(options: Options) -> int:
         duties = duties_of(context.name, unfinished)
         records, has_more = _choose_rows(context, options, duties, unfinished)
         to_sign = _proposals_to_sign(context)
+        to_accept = describe_unaccepted(context.agent)
 
         if context.as_json:
             print_json(
@@ -70,13 +80,14 @@ def run(options: Options) -> int:
                     "current": context.agent.is_current,
                     **_examine_stops(context).to_json(ExitCode.DONE),
                     "to_sign": to_sign,
+                    "to_accept": list(to_accept),
                     "duties": [_duty_to_json(duty) for duty in duties],
                 }
             )
         else:
-            _draw_summary(context, duties, to_sign, has_releases=bool(records))
+            _draw_summary(context, duties, to_sign, to_accept, has_releases=bool(records))
             _draw_rows(context, records, has_more=has_more)
-            _draw_commands(context, duties, to_sign, records)
+            _draw_commands(context, duties, to_sign, to_accept, records)
     return ExitCode.DONE
 
 
@@ -126,30 +137,45 @@ def _proposals_to_sign(context: CommandContext) -> list[str]:
 
 
 def _draw_summary(
-    context: CommandContext, duties: Sequence[Duty], to_sign: Sequence[str], *, has_releases: bool
+    context: CommandContext,
+    duties: Sequence[Duty],
+    to_sign: Sequence[str],
+    to_accept: Mapping[str, str],
+    *,
+    has_releases: bool,
 ) -> None:
     screen = context.screen
     other_duties = [duty for duty in duties if duty.step.action not in _DECISIONS]
-    texts = list(dict.fromkeys(explain_duty(step, record, context.viewer) for record, step in other_duties))
+    severities = {
+        explain_duty(step, record, context.viewer): severity_of(step) for record, step in other_duties
+    }
+    texts = list(severities)
     for text in texts[:_MAX_SHOWN_DUTIES]:
-        screen.say(Severity.WAITING, text)
+        screen.say(severities[text], text)
     if hidden := texts[_MAX_SHOWN_DUTIES:]:
         screen.say(Severity.WAITING, f"You have {count_text(len(hidden), 'more thing')} to do after these.")
 
     decisions = [duty for duty in duties if duty.step.action in _DECISIONS]
     if decisions:
-        releases = {(record.product, record.version) for record, _ in decisions}
+        requests = [record.request(step.request or "") for record, step in decisions]
+        distinct = {request.escalates or request.digest for request in requests}
         can_veto = any(step.action is PendingAction.VETO for _, step in decisions)
-        count = count_text(len(releases), "request is", "requests are")
+        count = count_text(len(distinct), "request is", "requests are")
         screen.say(Severity.WAITING, f"{count} waiting for your {'review' if can_veto else 'approval'}.")
 
+    for message in to_accept.values():
+        screen.say(Severity.WAITING, f"{message}.")
     if to_sign:
         count = count_text(len(to_sign), "policy change is", "policy changes are")
         screen.say(Severity.WAITING, f"{count} waiting for your signature.")
-    elif not has_releases:
-        screen.say(Severity.FACT, "No one has requested a release yet.")
-    elif not duties:
-        screen.say(Severity.FACT, "No requests are waiting for your approval.")
+
+    if not (duties or to_sign or to_accept):
+        idle = (
+            "No requests are waiting for your approval."
+            if has_releases
+            else "No one has requested a release yet."
+        )
+        screen.say(Severity.FACT, idle)
 
     if unconfirmed := _examine_stops(context).summary:
         screen.say(Severity.WAITING, unconfirmed)
@@ -166,25 +192,51 @@ def _draw_rows(context: CommandContext, records: Sequence[ReleaseRecord], *, has
 
 
 def _draw_commands(
-    context: CommandContext, duties: Sequence[Duty], to_sign: Sequence[str], records: Sequence[ReleaseRecord]
+    context: CommandContext,
+    duties: Sequence[Duty],
+    to_sign: Sequence[str],
+    to_accept: Mapping[str, str],
+    records: Sequence[ReleaseRecord],
 ) -> None:
     """Draw the commands for the user's duties, with the most urgent one last."""
     screen = context.screen
     if to_sign:
         screen.command("To review the policy change:", context.command("policy sign"))
-    elif records and not duties:
+    elif records and not (duties or to_accept):
         release = ReleaseId(records[0].product, records[0].version)
         screen.command("To see the details of a release:", context.command(f"show {release.argument}"))
 
-    suggestions = (find_command(step, record, context.viewer) for record, step in duties)
-    commands = list(dict.fromkeys(filter(None, suggestions)))
-    for label, command in reversed(commands[:_MAX_SHOWN_DUTIES]):
-        screen.command(label, command)
+    labels = {command: label for label, command in _suggest_commands(context, duties)}
+    if to_accept:
+        labels.setdefault(context.command("release-key accept"), "To review what is new:")
+    for command in reversed(list(labels)[:_MAX_SHOWN_DUTIES]):
+        screen.command(labels[command], command)
 
     if context.agent.state.policy.expires <= now():
         screen.say(Severity.CRITICAL, "The policy has expired, so nothing can be released.")
         label = "To renew the policy, an administrator must run:"
         screen.command(label, context.command("policy edit --renew"))
+
+
+def _suggest_commands(context: CommandContext, duties: Sequence[Duty]) -> Iterator[tuple[str, str]]:
+    """Yield a label and a command for each duty. Several duties in one queue get the same command."""
+    queue_sizes = Counter(map(_find_queue, duties))
+    for duty in duties:
+        queue = _find_queue(duty)
+        if queue and queue_sizes[queue] > 1:
+            yield _QUEUE_LABELS[queue].format(count=queue_sizes[queue]), context.command(queue)
+        elif suggestion := find_command(duty.step, duty.record, context.viewer, names_release=True):
+            yield suggestion
+
+
+def _find_queue(duty: Duty) -> str | None:
+    """Return the command that, without any argument, goes through all duties such as this one."""
+    record, step = duty
+    if step.action is PendingAction.DECIDE and record.request(step.request or "").action is Action.RELEASE:
+        return "approve"
+    if step.action in _REPETITIONS and not step.needs_files and not step.options:
+        return "request"
+    return None
 
 
 def _read_limit(text: str) -> int:
