@@ -69,15 +69,9 @@ def draw_record(
     *,
     remarks: Sequence[tuple[Severity, str]] = (),
     explain: bool = False,
-    note: str = "",
 ) -> None:
-    """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests.
-
-    A ``note`` says what is still pending apart from the release's own status, and follows the verdict.
-    """
+    """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests."""
     draw_verdict(screen, record, viewer, remarks)
-    if note:
-        screen.say(Severity.WAITING, note)
     main = record.request(record.main_request)
     shown = record.shown_requests
     for request in shown:

@@ -14,6 +14,7 @@ from quorumseal.terminal.screen import print_json
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.confirmations import examine_stops, stops_of
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
+from signer_agent.releases.stop_reminder import remind_of_stops
 
 ABOUT: Final = """\
 Show a release's status, its timeline, and its missing approvals. If the
@@ -47,12 +48,8 @@ def run(options: Options) -> int:
             )
             print_json({**answer, **report.to_json(ExitCode.DONE)})
         else:
-            draw_record(
-                context.screen,
-                record,
-                context.viewer,
-                remarks=list_remarks(record),
-                explain=options.explain,
-                note=report.summary,
-            )
+            remarks = list_remarks(record)
+            if reminder := remind_of_stops(context.agent, stops):
+                remarks.append(reminder)
+            draw_record(context.screen, record, context.viewer, remarks=remarks, explain=options.explain)
     return ExitCode.DONE

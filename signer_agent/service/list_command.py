@@ -23,10 +23,12 @@ from quorumseal.terminal.duty_text import command_text, find_command, severity_o
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.summary_line import selector_text
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.confirmations import StopReport, examine_stops, newest_stops
 from signer_agent.releases.duties import Duty, duties_of, read_unfinished
 from signer_agent.releases.release_argument import ReleaseId
+from signer_agent.releases.stop_reminder import remind_of_stops
 from signer_agent.service.holder_duties import describe_unaccepted
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
@@ -177,8 +179,8 @@ def _draw_summary(
         )
         screen.say(Severity.FACT, idle)
 
-    if unconfirmed := _examine_stops(context).summary:
-        screen.say(Severity.WAITING, unconfirmed)
+    if reminder := remind_of_stops(context.agent):
+        screen.say(*reminder)
 
 
 def _draw_rows(context: CommandContext, records: Sequence[ReleaseRecord], *, has_more: bool) -> None:
@@ -220,7 +222,8 @@ def _draw_commands(
 
 def _suggest_commands(context: CommandContext, duties: Sequence[Duty]) -> Iterator[tuple[str, str]]:
     """Yield a label and a command for each duty. Several duties in one queue get the same command."""
-    queue_sizes = Counter(map(_find_queue, duties))
+    queued = {(_find_queue(duty), duty.record.main_request) for duty in duties}
+    queue_sizes = Counter(queue for queue, _ in queued)
     for duty in duties:
         queue = _find_queue(duty)
         if queue and queue_sizes[queue] > 1:
@@ -232,9 +235,11 @@ def _suggest_commands(context: CommandContext, duties: Sequence[Duty]) -> Iterat
 def _find_queue(duty: Duty) -> str | None:
     """Return the command that, without any argument, goes through all duties such as this one."""
     record, step = duty
-    if step.action is PendingAction.DECIDE and record.request(step.request or "").action is Action.RELEASE:
+    request = record.request(step.request or "")
+    is_only_regular_request = request.action is Action.RELEASE and not selector_text(record, request)
+    if step.action is PendingAction.DECIDE and is_only_regular_request:
         return "approve"
-    if step.action in _REPETITIONS and not step.needs_files and not step.options:
+    if step.action in _REPETITIONS and not step.needs_files:
         return "request"
     return None
 

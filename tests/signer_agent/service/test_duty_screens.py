@@ -12,6 +12,7 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import rule
 from tests.harness.in_memory_org import POLICY, QUORUM
 from tests.harness.key_shares import with_threshold_keys
+from tests.rules.delivery_helpers import report, with_targets
 
 WITH_KEY: pytest.MarkDecorator = pytest.mark.policy(**with_threshold_keys(widget="bob dan"))
 HOLD = "quorumseal hold widget@1.0 --reason TEXT"
@@ -187,3 +188,17 @@ def test_the_signer_of_a_dropped_cancellation_is_not_told_to_repeat_the_request(
     people.org.change()
 
     assert commands_of(people, "rita") == []
+
+
+@pytest.mark.policy(**with_targets())
+def test_the_duty_to_replace_an_emergency_bundle_ends_when_the_ratified_one_is_fetched(
+    people: CliOrg,
+) -> None:
+    report(people.org, people.org.release(action="break-glass"), "delivered")
+    people.run("rita", "fetch widget@1.0")
+    people.org.release()
+    assert "quorumseal fetch widget@1.0" in commands_of(people, "rita")
+
+    people.run("rita", "fetch widget@1.0")
+
+    assert "quorumseal fetch widget@1.0" not in commands_of(people, "rita")
