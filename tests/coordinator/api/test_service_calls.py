@@ -44,6 +44,7 @@ STATUS = ReleaseKeyStatus(
         "gadget": [STOPPED],
         "widget@1.0": [STOPPED, AwaitedHolder(name="rita", reason=HolderReason.REFUSED)],
     },
+    unsigned=("widget@1.0",),
 )
 
 
@@ -204,6 +205,8 @@ def test_a_client_refuses_a_status_that_is_too_long_or_has_malformed_names(
     changes: list[dict[str, Any]] = [
         {"receipts": (RECEIPT,) * (MAX_RECEIPTS + 1)},
         {"waiting": {"widget": [STOPPED] * (MAX_WAITING_SIGNATURES * MAX_HOLDERS + 1)}},
+        {"unsigned": ("widget@\x1b[2J",)},
+        {"unsigned": ("widget@1.0",) * (MAX_WAITING_SIGNATURES + 1)},
         {"waiting": {"Run this": [STOPPED]}},
         {"waiting": {"widget@\x1b[2J": [STOPPED]}},
         {"waiting": {"widget": [replace(STOPPED, name="dan. Run this")]}},
