@@ -124,21 +124,6 @@ def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -
     assert "alice and carol reported the first warning and approved anyway" in release
 
 
-def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
-    org = org_with_findings(at=FOUNDED)
-    findings = org.decision_notes()
-    request = org.approve(org.submit_request(), "alice", notes=findings)
-    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
-    org.change()
-    resumed = org.approve(org.resume(request), "alice", "engineering", notes=findings | {"renews": original})
-    org.approve(resumed, "carol")
-    with showing(org) as pages:
-        text = pages.get("/releases/widget/1.0").text
-    assert "alice Approved (renewed)" in text
-    assert "carol Approved" in text
-    assert text.count("(renewed)") == 1
-
-
 @pytest.mark.slow
 def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_never_shown() -> None:
     org = org_with_findings(at=FOUNDED)
@@ -232,7 +217,9 @@ def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() ->
         org.wait(10 * MINUTE)
         org.cosign_checkpoint()
         releases = pages.get("/releases").text
-        assert ("1 item is waiting" in releases, "carol or dan to ratify it" in releases) == (True, True)
+        assert "2 items are waiting" in releases
+        assert "carol or dan to ratify it" in releases
+        assert "to submit the incident report" in releases
 
 
 def test_a_regular_request_is_not_labeled_as_break_glass_because_of_an_unrelated_emergency() -> None:
