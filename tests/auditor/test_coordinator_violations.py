@@ -345,15 +345,16 @@ def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() 
     assert "incomplete" not in check(org).text
 
 
-def test_the_audit_lists_an_approval_that_claims_to_be_a_renewal() -> None:
+def test_the_audit_reads_the_note_renews_but_does_not_state_its_claim_as_a_fact() -> None:
     org = auditable_org()
-    request = org.approve(org.submit_request(), "alice", notes={})
-    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
-    org.change()
-    org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
-    rows = ask(org, "approvals")
-    assert ([row["renews"] for row in rows], ask(org, "violations")) == ([None, original], [])
-    assert rows[1]["message"].endswith("by renewing an earlier approval without a new review")
+    request = org.submit_request()
+    org.approve(request, "alice", notes={"renews": request.digest})
+
+    (row,) = ask(org, "approvals")
+
+    assert row["renews"] == request.digest
+    assert "renew" not in row["message"]
+    assert ask(org, "violations") == []
 
 
 def test_the_cosignature_of_a_publisher_is_accepted_and_one_from_another_log_is_a_violation() -> None:
