@@ -4,6 +4,9 @@
 import sys
 from argparse import ArgumentParser
 
+import pytest
+
+from tests.liveness.reverts import REVERTS
 from tests.liveness.explorer import explore, summarize
 
 
@@ -11,7 +14,11 @@ def main() -> int:
     parser = ArgumentParser(prog="python -m tests.liveness", description=__doc__)
     parser.add_argument("seeds", type=int, nargs="+", metavar="SEED")
     parser.add_argument("--quiet", action="store_true", help="print only the histories that fail")
+    parser.add_argument("--revert", choices=REVERTS, metavar="NAME", help="plant this bug from reverts.py")
     options = parser.parse_args()
+
+    if options.revert:
+        REVERTS[options.revert].bug.plant(pytest.MonkeyPatch())
 
     outcomes = []
     for seed in options.seeds:

@@ -50,6 +50,13 @@ class Team:
         """The kinds of advice that somebody has followed."""
         self.last_duties: dict[str, list[Duty]] = {}
 
+    def check_authors_are_told(self) -> None:
+        """A rival's files would also finish a version, so the end result cannot show that they hid a duty."""
+        for wish in self._oracle.repeatable_by_author():
+            duties = [duty for duty in self._list_duties(wish.signer) if duty.version == wish.version]
+            is_told = any(duty.action is PendingAction.REPEAT and "FILE" not in duty.command for duty in duties)
+            assert is_told, f"Forgotten files: {wish.signer} is not told to repeat {wish.version}."
+
     def follow_advice(self) -> None:
         """Continue until nobody has anything to do, even after the veto window of any emergency."""
         self._take_turns()

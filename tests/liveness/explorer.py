@@ -90,6 +90,7 @@ def _explore(seed: int, trace: list[str]) -> Outcome:
     with open_laptops(org) as laptops:
         team = Team(org, history.oracle, laptops, seed, trace)
         trace.append("From now on, people only follow advice.")
+        team.check_authors_are_told()
         impossible = _finish_work(history, team, laptops, trace)
 
         if any(org.validity(version) is Validity.HELD for version in VERSIONS):

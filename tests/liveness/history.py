@@ -17,7 +17,7 @@ from tests.liveness.oracle import Oracle
 from tests.liveness.organization import ADMINISTRATORS, BUILDS, PHONE_USER, RULES, VERSIONS, Organization, files_of
 
 _Item = TypeVar("_Item")
-_LENGTH: Final = 14
+_LENGTH: Final = 18
 _ROLES: Final = ("engineering", "security")
 
 
@@ -276,7 +276,7 @@ def _describe(request: Request) -> str:
 
 EVENT_WEIGHTS: Final[dict[Callable[[History], str], int]] = {
     History.request_release: 12,
-    History.request_other_build: 2,
+    History.request_other_build: 3,
     History.request_from_ci: 5,
     History.request_hold: 7,
     History.request_revocation: 5,
@@ -289,16 +289,16 @@ EVENT_WEIGHTS: Final[dict[Callable[[History], str], int]] = {
     History.cancel: 3,
     History.abort_falsely: 4,
     History.add_member: 1,
-    History.remove_member: 2,
+    History.remove_member: 3,
     History.rotate_key: 2,
     History.reset_key: 1,
     History.block_key: 1,
     History.revoke_blocked_key: 4,
-    History.change_quorum: 2,
+    History.change_quorum: 3,
     History.change_requesters: 1,
     History.remove_rule: 1,
     History.wait_hours: 1,
-    History.expire: 2,
+    History.expire: 3,
     History.sign: 3,
     History.accept_policy: 1,
     History.deliver: 6,

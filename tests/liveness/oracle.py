@@ -2,7 +2,7 @@
 """Says what must be finished, without using the product's definition of work or duties.
 
 The product derives work from the log. The oracle is instead told what people want while they act, and ignores
-how their requests ended. It relies on the product only to say what was approved, and what is valid.
+how their requests ended. It relies on the product only to say what is approved, valid, or admissible.
 """
 
 from collections.abc import Callable, Iterator
@@ -13,6 +13,8 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.release_validity import Validity
 from quorumseal.statements.notes import Report, request_notes, require_readable
+from quorumseal.rules.admission import check_admissible
+from tests.harness.agents import code_of
 from tests.harness.documents import DAY
 from tests.liveness.organization import VERSIONS, Organization
 
@@ -99,6 +101,16 @@ class Oracle:
             goals |= {Goal(version, need) for need in self._needs_after_approval(version)}
         return goals
 
+    def repeatable_by_author(self) -> Iterator[Request]:
+        """Yield the wanted releases whose files no request has now, and whose authors may request them again."""
+        org = self._org
+        requested = {ceremony.request.artifacts for ceremony in org.state.open_ceremonies.values()}
+        for wish in self._open_wishes():
+            is_first_approval = wish.action is Action.RELEASE and not org.find_release(wish.version)
+            is_waiting = is_first_approval and wish.artifacts not in requested
+            if is_waiting and wish.signer in org.laptop_users and self._may_repeat(wish):
+                yield wish
+
     def is_being_stopped(self, version: str) -> bool:
         return any(wish.version == version and not wish.action.releases for wish in self._open_wishes())
 
@@ -108,6 +120,12 @@ class Oracle:
 
     def _forget(self, is_ended: Callable[[Request], bool]) -> None:
         self._wishes = [wish for wish in self._wishes if not is_ended(wish)]
+
+    def _may_repeat(self, wish: Request) -> bool:
+        org = self._org
+        key = org.ceremony_state_of(wish).ceremony.request_key
+        draft = org.draft(wish.signer, "release", wish.version, artifacts=wish.artifacts)
+        return code_of(lambda: check_admissible(draft, key, org.state, org.store, at=org.now)) is None
 
     def _open_wishes(self) -> Iterator[Request]:
         for wish in self._wishes:
