@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.next_steps import PendingAction
@@ -336,6 +336,7 @@ def test_the_note_renews_neither_changes_how_an_approval_is_shown_nor_hides_its_
     assert [event.description for event in record.timeline[1:]] == ["approved", "approved"]
     assert not record.requests[0].approvals[0].is_renewed
     assert {shared.finding for shared in record.findings} == {SCRIPT, MISSING_FINDINGS}
+    assert AttachmentSet({}).renews(org.ceremony_state_of(request).decisions[0].decision) == FIRST_HEAD
 
 
 def test_a_record_shows_the_most_advanced_of_two_equal_revocations() -> None:

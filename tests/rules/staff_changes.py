@@ -4,8 +4,12 @@
 from typing import Any
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.policy import ReleaseKey
+from tests.harness.documents import names
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
+
+RELEASE_KEYS = (ReleaseKey(key=key("release"), products=names("widget")),)
 
 
 def rotate_key(org: InMemoryOrg, name: str, **changes: Any) -> None:
@@ -26,3 +30,11 @@ def change_rule(org: InMemoryOrg, action: str, **changes: Any) -> None:
         replace(rule, **changes) if rule.action == action else rule for rule in org.state.policy.rules
     )
     org.change(rules=rules)
+
+
+def org_with_outdated_release() -> InMemoryOrg:
+    """Return an organization whose release key refuses widget 1.0, because an approver has a new key."""
+    org = InMemoryOrg(release_keys=RELEASE_KEYS)
+    org.release(by="alice dan")
+    rotate_key(org, "dan")
+    return org

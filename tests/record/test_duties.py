@@ -1,0 +1,425 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who owes what for a version, after staff changes and under attack by a thief or the coordinator."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.statements import Request
+from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
+from quorumseal.record.next_steps import NextStep, UnloggedFacts
+from quorumseal.record.release_record import find_ratification_veto, make_record
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.log_state import revocations_of
+from quorumseal.statements.notes import Report
+from tests.harness.documents import DAY, approval, names, need, revoked_keys, subject
+from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg
+from tests.rules.delivery_helpers import publishing_org, report
+from tests.rules.staff_changes import change_rule, org_with_outdated_release, remove_member, rotate_key
+
+APPROVERS = "alice bob carol dan"
+PEOPLE = f"{APPROVERS} rita"
+CANNOT_FINISH = "cannot-finish alice bob carol"
+OTHER_FILES = (subject(content=b"other"),)
+HOLDERS = (AwaitedHolder(name="sec-1", reason=HolderReason.POLICY_NOT_ACCEPTED),)
+
+
+@pytest.fixture
+def org() -> InMemoryOrg:
+    return InMemoryOrg()
+
+
+def describe(step: NextStep) -> str:
+    words = [step.action, *step.signers, *step.options]
+    if step.needs_files:
+        words.append("FILE")
+    if step.is_optional:
+        words.append("(optional)")
+    if step.refusal:
+        words.append(f"({step.refusal.code})")
+    return " ".join(words)
+
+
+def duties(org: InMemoryOrg, **facts: Any) -> list[str]:
+    ceremonies = ceremonies_of(org.store, "widget", "1.0")
+    record = make_record(ceremonies, org.state, org.store, {}, at=org.now, facts=UnloggedFacts(**facts))
+    return [describe(step) for step in record.next_steps]
+
+
+def duties_after_lost_objection(org: InMemoryOrg, reader: str, request: Request) -> list[str]:
+    return duties(org, reader=reader, opposed=frozenset({request.digest}))
+
+
+def reported_emergency(org: InMemoryOrg, regular: Request | None = None) -> Request:
+    """Return an approved emergency whose incident report has been submitted."""
+    emergency = org.escalate(regular) if regular else org.submit_request("rita", "break-glass")
+    org.approve(emergency)
+    org.wait(org.settings.veto_window)
+    org.cosign_checkpoint()
+    org.declare(Report, "alice", request=emergency.digest, text=org.attach("An outage."))
+    return emergency
+
+
+# Interrupted and expired releases
+
+
+def test_the_author_owes_a_repetition_until_the_deadline_and_can_reuse_the_files_for_a_week(
+    org: InMemoryOrg,
+) -> None:
+    org.submit_request()
+    org.change()
+    assert duties(org) == ["repeat rita"]
+    assert org.record().next_steps[0].is_owed_by("rita")
+
+    org.wait(3 * DAY)
+    assert duties(org) == ["repeat rita (optional)"]
+    assert not org.record().next_steps[0].is_owed_by("rita")
+
+    org.wait(7 * DAY)
+    assert duties(org) == [f"repeat {PEOPLE} FILE (optional)"]
+
+
+def test_an_author_who_is_now_needed_as_an_approver_is_not_told_to_repeat(org: InMemoryOrg) -> None:
+    org.submit_request("carol")
+    remove_member(org, "dan")
+    assert duties(org) == ["repeat alice bob rita FILE"]
+
+    org.submit_request()
+    assert duties(org) == ["decide alice bob carol"]
+
+
+def test_others_bring_their_own_build_after_the_author_has_left(org: InMemoryOrg) -> None:
+    org.submit_request()
+    remove_member(org, "rita")
+    assert duties(org) == [f"repeat {APPROVERS} FILE"]
+
+    org.submit_request("bob", artifacts=OTHER_FILES)
+    assert duties(org) == ["decide alice carol dan"]
+
+
+def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
+    org.submit_request()
+    org.change()
+    org.submit_request("dan", artifacts=OTHER_FILES)
+
+    assert duties(org) == ["repeat rita --accept-warnings other-request", "decide alice bob carol"]
+
+
+def test_an_author_who_replaces_the_files_is_not_told_to_repeat_the_old_ones(org: InMemoryOrg) -> None:
+    org.submit_request()
+    org.change()
+    org.submit_request(artifacts=OTHER_FILES)
+
+    assert duties(org) == [f"decide {APPROVERS}"]
+
+
+def test_nobody_is_told_to_repeat_the_request_of_a_blocked_key(org: InMemoryOrg) -> None:
+    org.submit_request("dan")
+    org.change()
+    org.block("dan", "alice bob")
+    assert duties(org) == []
+
+    rotate_key(org, "dan")
+    assert duties(org) == []
+
+
+def test_rejected_files_are_not_offered_and_their_rejecter_is_not_asked(org: InMemoryOrg) -> None:
+    org.reject(org.submit_request(), "bob")
+    org.change()
+
+    assert duties(org) == ["repeat alice carol dan rita FILE"]
+
+
+def test_the_files_of_a_job_are_never_offered_to_the_person_whom_it_names(org: InMemoryOrg) -> None:
+    org.submit_request("ci", on_behalf_of="bob")
+    org.change()
+    assert duties(org) == ["rerun-job bob"]
+
+    remove_member(org, "ci")
+    assert duties(org) == [f"repeat {PEOPLE} FILE"]
+
+
+def test_a_new_build_keeps_the_lift_of_the_interrupted_request(org: InMemoryOrg) -> None:
+    org.release()
+    org.release(action="revoke")
+    (revocation,) = revocations_of(org.state, org.store)
+    org.submit_request(lifts=frozenset({revocation.commit}), artifacts=OTHER_FILES)
+    remove_member(org, "rita")
+
+    assert duties(org) == [f"repeat {APPROVERS} --lift FILE"]
+
+
+def test_the_administrators_learn_which_rule_refuses_everyone(org: InMemoryOrg) -> None:
+    org.submit_request()
+    org.block("carol", "alice bob")
+    org.block("dan", "alice bob")
+
+    assert duties(org) == [f"{CANNOT_FINISH} (request.unreachable)"]
+
+
+@pytest.mark.parametrize(("action", "expected"), [("hold", ["wait (release.held)"]), ("revoke", [])])
+def test_stopped_files_are_not_repeated(org: InMemoryOrg, action: str, expected: list[str]) -> None:
+    org.release("0.9", artifacts=(subject(),))
+    org.submit_request()
+    org.change()
+    org.release("0.9", action, artifacts=(subject(),))
+
+    assert duties(org) == expected
+
+
+# Holds and revocations
+
+
+def test_a_false_expiry_hides_no_revocation(org: InMemoryOrg) -> None:
+    org.release()
+    org.force("abort", {"ending": "expired"}, org.submit_request("carol", "revoke"))
+    assert duties(org) == [f"revoke {PEOPLE}"]
+
+    org.wait(3 * DAY)
+    assert duties(org) == []
+
+
+def test_an_interrupted_revocation_is_still_owed_after_the_hold_was_repeated(org: InMemoryOrg) -> None:
+    org.release()
+    org.approve(org.submit_request("carol", "revoke"), "carol")
+    org.submit_request("carol", "hold")
+    rotate_key(org, "dan")
+    assert duties(org) == [f"revoke {PEOPLE}", f"hold {PEOPLE}"]
+
+    org.release(action="hold")
+    assert duties(org) == [f"revoke {PEOPLE}"]
+
+    org.release(action="revoke")
+    assert duties(org) == []
+
+
+def test_nobody_is_told_to_publish_during_an_interrupted_hold_and_its_rejecter_owes_nothing() -> None:
+    org = publishing_org()
+    org.release()
+    org.reject(org.submit_request("carol", "hold"), "bob")
+    org.change()
+
+    assert duties(org) == ["hold alice carol dan rita"]
+
+
+def test_a_narrower_stop_does_not_hide_one_that_covers_shared_files(org: InMemoryOrg) -> None:
+    org.release("0.9", artifacts=(subject(),))
+    org.release()
+    org.submit_request("carol", "revoke")
+    org.change()
+    org.submit_request("dan", "revoke", artifacts=())
+
+    assert duties(org)[-1] == "revoke alice bob carol rita --all-files"
+
+
+def test_a_hold_cannot_finish_without_its_rule(org: InMemoryOrg) -> None:
+    org.release()
+    org.submit_request("carol", "hold")
+    org.change(rules=POLICY.rules[:2])
+
+    assert duties(org) == [f"{CANNOT_FINISH} (request.no_rule)"]
+
+
+# Emergencies
+
+
+def test_an_emergency_is_declared_again_once_its_regular_request_is_open(org: InMemoryOrg) -> None:
+    org.escalate(org.submit_request(), "alice")
+    org.change()
+    org.submit_request()
+    assert duties(org) == [f"decide {APPROVERS}", "escalate-again alice"]
+
+    org.change(rules=POLICY.rules[:2])
+    org.submit_request()
+    assert duties(org) == [f"{CANNOT_FINISH} (request.no_rule)", f"decide {APPROVERS}"]
+
+
+def test_an_emergency_that_nobody_can_approve_cannot_finish(org: InMemoryOrg) -> None:
+    change_rule(org, "break-glass", quorum=(need("engineering", 2),), requester_counts=False)
+    org.approve(org.escalate(org.submit_request("alice"), "rita"), "bob")
+
+    assert duties(org) == [f"{CANNOT_FINISH} (request.unreachable)", "decide bob carol dan"]
+
+
+def test_an_interrupted_ratification_is_owed_once_and_not_forever(org: InMemoryOrg) -> None:
+    reported_emergency(org, org.submit_request())
+    org.change()
+    assert duties(org) == ["ratify rita"]
+
+    org.wait(10 * DAY)
+    assert duties(org) == ["ratify rita (optional)"]
+
+
+def test_a_ratification_needs_the_job_if_no_person_may_request_it(org: InMemoryOrg) -> None:
+    change_rule(org, "release", requesters=names("managers"))
+    remove_member(org, "rita")
+    reported_emergency(org, org.submit_request("ci", on_behalf_of="bob"))
+    org.wait(3 * DAY)
+
+    assert duties(org) == [f"rerun-job {APPROVERS}"]
+
+
+def test_an_approved_ratification_waits_for_its_witness(org: InMemoryOrg) -> None:
+    reported_emergency(org)
+    org.release(witness="")
+
+    assert duties(org) == ["witness alice bob carol"]
+
+
+def test_a_rejected_ratification_is_not_requested_again(org: InMemoryOrg) -> None:
+    reported_emergency(org)
+    org.reject(org.reject(org.submit_request(), "alice"), "bob")
+
+    assert duties(org) == []
+    assert find_ratification_veto(org.record().requests) == ("alice", "bob")
+
+
+def test_a_revoked_emergency_needs_nothing_even_if_nobody_could_ratify_it(org: InMemoryOrg) -> None:
+    reported_emergency(org)
+    org.release(action="revoke")
+    org.block("carol", "alice bob")
+    org.block("dan", "alice bob")
+
+    assert duties(org) == []
+
+
+def test_the_files_of_a_thiefs_emergency_are_not_offered_for_ratification(org: InMemoryOrg) -> None:
+    reported_emergency(org)
+    rotate_key(org, "rita", revoked_keys=revoked_keys("rita"))
+
+    assert duties(org) == [f"request-again {PEOPLE} FILE"]
+
+
+def test_the_delivered_bundle_of_an_emergency_is_replaced_after_its_ratification() -> None:
+    org = publishing_org(break_glass=True)
+    report(org, reported_emergency(org), "started delivered")
+    org.release()
+
+    assert duties(org) == ["replace-bundle rita"]
+    assert duties(org, has_fetched=True) == []
+
+
+# Signatures, witnesses, and deliveries
+
+
+def test_a_release_that_the_release_key_refuses_is_approved_again_only_if_it_is_unsigned() -> None:
+    org = org_with_outdated_release()
+    assert duties(org) == []
+    assert duties(org, lacks_signature=True, awaited_holders=HOLDERS) == ["request-again rita"]
+
+    org.release(witness="")
+    assert duties(org, lacks_signature=True) == ["witness alice bob carol"]
+
+    org.cosign_checkpoint()
+    assert duties(org, lacks_signature=True) == []
+
+
+def test_nobody_is_offered_the_files_of_a_release_that_former_members_may_have_backdated() -> None:
+    org = org_with_outdated_release()
+    remove_member(org, "rita")
+
+    assert duties(org, lacks_signature=True) == [f"request-again {APPROVERS} FILE"]
+
+
+def test_a_report_of_a_waiting_holder_asks_nobody_to_request_or_approve(org: InMemoryOrg) -> None:
+    org.release()
+    assert duties(org, lacks_signature=True, awaited_holders=HOLDERS) == ["attend-holder sec-1"]
+
+    org.release(action="hold")
+    assert duties(org, lacks_signature=True, awaited_holders=HOLDERS) == []
+
+
+def test_nobody_is_asked_to_witness_a_revoked_release(org: InMemoryOrg) -> None:
+    org.release(witness="")
+    org.release(action="revoke", witness="")
+
+    assert duties(org) == []
+
+
+def test_an_unreadable_request_that_has_its_quorum_needs_no_decision(org: InMemoryOrg) -> None:
+    request = org.force_request(notes={"future_field": 1})
+    for name in ("alice", "carol"):
+        org.force("statement", approval(name, request, org.now, ROLES).to_json(), request)
+
+    assert duties(org) == []
+
+
+def test_a_release_cannot_finish_if_its_witnesses_are_blocked(org: InMemoryOrg) -> None:
+    org.release(witness="")
+    for witness in ("alice", "bob", "carol"):
+        org.block(witness, "dan rita")
+
+    assert duties(org) == [f"{CANNOT_FINISH} (request.no_witness)"]
+
+
+def test_a_delivery_cannot_finish_if_nobody_may_give_the_go_ahead() -> None:
+    org = publishing_org(manual=True)
+    org.release()
+    change_rule(org, "release", products=names("gadget"))
+
+    (duty,) = duties(org)
+
+    assert duty.startswith(CANNOT_FINISH)
+
+
+# Objections
+
+
+def test_a_veto_of_approved_files_leaves_only_the_duty_to_stop_them() -> None:
+    org = org_with_outdated_release()
+    org.reject(org.submit_request(), "carol")
+    assert duties(org, lacks_signature=True, awaited_holders=HOLDERS) == [f"hold {PEOPLE}"]
+
+    hold = org.submit_request("carol", "hold")
+    assert duties(org, lacks_signature=True) == [f"decide {APPROVERS}"]
+
+    org.approve(hold)
+    assert duties(org, lacks_signature=True) == []
+
+
+def test_a_thief_cannot_have_others_told_to_repeat_vetoed_files(org: InMemoryOrg) -> None:
+    reported_emergency(org)
+    org.veto()
+    org.submit_request("bob")
+    remove_member(org, "bob")
+
+    assert duties(org) == ["hold alice carol dan rita"]
+
+
+def test_vetoed_files_are_revoked_if_they_cannot_be_held() -> None:
+    org = InMemoryOrg(rules=POLICY.rules[:2])
+    org.release(witness="")
+    org.force("note", org.signed_veto().to_json())
+    assert duties(org) == [f"revoke {PEOPLE}"]
+
+    org.block("carol", "alice bob")
+    org.block("dan", "alice bob")
+    assert duties(org) == [f"{CANNOT_FINISH} (request.unreachable)"]
+
+
+def test_the_signer_of_a_dropped_rejection_is_told_to_object_and_not_to_approve(org: InMemoryOrg) -> None:
+    request = org.submit_request()
+    assert duties_after_lost_objection(org, "bob", request) == ["decide alice carol dan", "object-again bob"]
+
+    org.reject(request, "bob")
+    assert duties_after_lost_objection(org, "bob", request) == ["decide alice carol dan"]
+
+
+def test_the_signer_of_a_dropped_cancellation_is_not_told_to_repeat(org: InMemoryOrg) -> None:
+    request = org.submit_request()
+    org.change()
+
+    assert duties_after_lost_objection(org, "rita", request) == []
+
+
+def test_a_dropped_cancellation_is_a_duty_after_the_job_has_resumed_and_after_its_approval(
+    org: InMemoryOrg,
+) -> None:
+    request = org.submit_request("ci", on_behalf_of="bob")
+    org.change()
+    resumed = org.resume(request)
+    assert duties_after_lost_objection(org, "bob", resumed)[-1] == "object-again bob"
+
+    org.approve(resumed)
+    org.cosign_checkpoint()
+    assert duties_after_lost_objection(org, "bob", resumed) == ["hold bob"]

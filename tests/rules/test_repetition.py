@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who may request earlier files again, and when an approved release may be approved again."""
+
+from collections.abc import Callable
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.rules.repetition import choose_repeated
+from quorumseal.rules.version_conflicts import is_outdated_for_release_key
+from quorumseal.statements.policy_settings import SourceRepository
+from quorumseal.threshold.acceptance import check_accepted
+from tests.harness.agents import code_of
+from tests.harness.documents import DAY, subject
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.key_shares import with_threshold_keys
+from tests.rules.staff_changes import RELEASE_KEYS, org_with_outdated_release, rotate_key
+
+OTHER_FILES = (subject(content=b"other"),)
+
+
+def repeated_by(org: InMemoryOrg, name: str) -> Request:
+    return choose_repeated(name, ceremonies_of(org.store, "widget", "1.0"), org.state, org.store).request
+
+
+def refusal_for(org: InMemoryOrg, name: str) -> str | None:
+    return code_of(lambda: repeated_by(org, name))
+
+
+def test_an_author_repeats_their_newest_request_whatever_others_have_planted() -> None:
+    org = InMemoryOrg()
+    org.submit_request()
+    org.change()
+    newest = org.submit_request(artifacts=OTHER_FILES)
+    org.submit_request("dan")
+    org.submit_request("ci", on_behalf_of="rita")
+
+    assert repeated_by(org, "rita") == newest
+
+
+def test_only_the_author_repeats_an_approved_release() -> None:
+    org = InMemoryOrg()
+    release = org.approve(org.submit_request("bob"))
+
+    assert repeated_by(org, "bob") == release
+    assert refusal_for(org, "rita") == "request.not_repeatable author"
+    assert refusal_for(org, "alice") == "request.not_repeatable author"
+
+
+def test_escalating_a_request_makes_nobody_its_author() -> None:
+    org = InMemoryOrg()
+    org.escalate(org.submit_request(), "alice")
+
+    assert refusal_for(org, "alice") == "request.not_repeatable author"
+
+
+def test_files_that_lost_to_an_approved_release_are_not_repeated() -> None:
+    org = InMemoryOrg()
+    org.submit_request("bob", artifacts=OTHER_FILES)
+    org.release()
+
+    assert refusal_for(org, "bob") == "request.not_repeatable author"
+
+
+@pytest.mark.parametrize(
+    ("event", "cause"),
+    [
+        pytest.param(lambda org, _: org.block("rita", "alice bob"), "key", id="block"),
+        pytest.param(lambda org, _: rotate_key(org, "rita"), "key", id="new key"),
+        pytest.param(lambda org, _: org.veto(), "objection", id="veto"),
+        pytest.param(lambda org, request: org.cancel(request, "rita"), "objection", id="cancellation"),
+        pytest.param(lambda org, request: org.reject(request, "bob"), "objection", id="rejection"),
+        pytest.param(
+            lambda org, _: org.reject(org.submit_request("dan"), "bob"), "objection", id="rejected copy"
+        ),
+    ],
+)
+def test_doubtful_files_are_not_repeated(event: Callable[[InMemoryOrg, Request], object], cause: str) -> None:
+    org = InMemoryOrg()
+
+    event(org, org.submit_request())
+
+    assert refusal_for(org, "rita") == f"request.not_repeatable {cause}"
+
+
+def test_a_canceled_copy_does_not_keep_the_author_from_repeating() -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+    org.cancel(org.submit_request("dan"), "dan")
+
+    assert repeated_by(org, "rita") == request
+
+
+def test_a_quorum_settles_an_earlier_rejection_but_not_a_later_veto() -> None:
+    org = InMemoryOrg()
+    release = org.approve(org.reject(org.submit_request(), "bob"))
+    assert repeated_by(org, "rita") == release
+
+    org.force("note", org.signed_veto().to_json())
+    assert refusal_for(org, "rita") == "request.not_repeatable objection"
+
+
+def test_a_request_with_unreadable_notes_is_not_repeated() -> None:
+    org = InMemoryOrg()
+    org.force_request(notes={"future_field": 1})
+
+    assert refusal_for(org, "rita") == "statement.unreadable"
+
+
+def test_approving_again_keeps_the_files_survives_a_veto_and_happens_once() -> None:
+    org = org_with_outdated_release()
+    assert code_of(lambda: org.submit_request(artifacts=OTHER_FILES)) == "request.version_used other_files"
+
+    org.reject(org.submit_request("carol"), "carol")
+    assert org.record().verdict.state == "approved"
+
+    check_accepted(org.ceremony_state_of(org.release()).ceremony, [org.state.policy], frozenset())
+    assert code_of(org.submit_request) == "request.already_approved"
+
+
+def test_a_new_approval_that_was_never_witnessed_does_not_prevent_another() -> None:
+    org = org_with_outdated_release()
+    org.release(witness="")
+    assert code_of(org.submit_request) == "request.already_approved"
+
+    org.wait(8 * DAY)
+    assert code_of(org.submit_request) is None
+
+
+def test_a_release_without_a_release_key_is_not_approved_again() -> None:
+    org = InMemoryOrg()
+    org.release(by="alice dan")
+    rotate_key(org, "dan")
+
+    assert code_of(org.submit_request) == "request.already_approved"
+
+
+@pytest.mark.parametrize(("is_shared", "refusal"), [(True, None), (False, "request.already_approved")])
+def test_other_terms_allow_a_new_approval_only_for_a_threshold_key(
+    is_shared: bool, refusal: str | None
+) -> None:
+    org = (
+        InMemoryOrg(**with_threshold_keys(widget="bob dan"))
+        if is_shared
+        else InMemoryOrg(release_keys=RELEASE_KEYS)
+    )
+    org.release()
+    assert code_of(org.submit_request) == "request.already_approved"
+
+    source = SourceRepository(product="widget", repository="acme.example/w")
+    org.change(notes=replace(org.settings, sources=(source,)).to_json())
+    assert code_of(org.submit_request) == refusal
+
+
+def test_unreadable_terms_do_not_make_a_release_outdated() -> None:
+    org = InMemoryOrg(**with_threshold_keys(widget="bob dan"))
+    release = org.release()
+    org.change_by_newer_version()
+
+    assert not is_outdated_for_release_key(org.ceremony_state_of(release), org.state.policy)
