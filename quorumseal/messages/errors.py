@@ -213,6 +213,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("decision.unreviewed",
      "A passkey cannot approve {release} until someone other than the requester has approved on a computer",
      "To see who can approve it, run:", "show {release}"),
+    ("request.not_repeatable", "The earlier files of {release} cannot be reused", *_OWN_BUILD),
     ("request.not_repeatable author", "Only the person who requested the files of {release} can repeat them",
      *_OWN_BUILD),
     ("request.not_repeatable key",

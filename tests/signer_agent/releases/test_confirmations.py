@@ -184,15 +184,14 @@ def test_submit_reports_the_result_of_an_air_gapped_veto(people: CliOrg, is_too_
 
 
 @pytest.mark.policy(log=SERVER)
-def test_renewing_the_last_approval_of_a_revocation_reports_who_is_missing(people: CliOrg) -> None:
+def test_repeating_the_last_approval_of_a_revocation_reports_who_is_missing(people: CliOrg) -> None:
     people.org.release(witness="ci")
     request = people.org.submit_request(action="revoke")
     people.run("alice", f"revoke widget@1.0 --reason Bad. --yes --request {request.digest}")
     people.org.change()
-    people.run(
-        "carol", f"revoke widget@1.0 --reason Bad. --yes --request {people.org.resume(request).digest}"
-    )
-    text = people.run("alice", "approve --reapprove --yes", exit_code=5).text
+    revoke = "revoke widget@1.0 --reason Bad. --yes"
+    people.run("carol", revoke)
+    text = people.run("alice", revoke, exit_code=5).text
     assert "ci has not received the revocation of widget 1.0." in text
 
 
@@ -307,8 +306,8 @@ def test_an_honest_second_request_shows_the_veto_and_completes(people: CliOrg) -
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     assert "carol vetoed this version" in people.paste("dan", people.refused("dan", APPROVE)).text
     people.org.change()
-    people.run("rita", "request --reapprove --yes")
-    people.run("dan", "approve --reapprove --yes")
+    people.run("rita", "request widget@1.0 --yes")
+    people.paste("dan", people.refused("dan", APPROVE))
     assert "its bundle is ready" in people.paste("alice", people.refused("alice", APPROVE)).text
 
 
