@@ -19,6 +19,7 @@ from coordinator.process.limits import Limits, raise_open_files
 from coordinator.process.threads import Worker
 from coordinator.writer.writer import Writer
 from quorumseal.errors import UserFacingError
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.terminal.untrusted_text import visible
 
@@ -39,12 +40,19 @@ class ApiServer:
         tls: Callable[[], tuple[bytes, bytes]],
         find_release_keys: Callable[[], ReleaseKeyCalls | None] = lambda: None,
         find_admission: Callable[[], JobAdmission | None] = lambda: None,
+        get_notification_status: Callable[[], NotificationStatus] = NotificationStatus,
         limits: Limits = _DEFAULT_LIMITS,
     ) -> None:
         self._listen, self._tls, self._limits = listen, tls, limits
         self._membership = Membership(writer)
         self._servicer = CoordinatorServicer(
-            writer, self._membership, get_published, find_release_keys, limits, artifacts
+            writer,
+            self._membership,
+            get_published,
+            find_release_keys,
+            get_notification_status,
+            limits,
+            artifacts,
         )
         self._dispatcher = CallDispatcher(Authenticator(writer, self._membership, find_admission), limits)
         self._port: Future[int] = Future()

@@ -60,6 +60,7 @@ from quorumseal.rpc.protobuf_conversion import (
     read_envelope,
     write_envelope,
 )
+from quorumseal.rpc.recipients import ADDRESS, NotificationStatus
 from quorumseal.rpc.transport import ArtifactChunk, PublishedRelease
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposals import Proposal
@@ -191,6 +192,7 @@ class CoordinatorServicer:
         membership: Membership,
         get_published: Callable[[str | None], PublishedRelease],
         find_release_keys: Callable[[], ReleaseKeyCalls | None],
+        get_notification_status: Callable[[], NotificationStatus],
         limits: Limits,
         artifacts: ArtifactService,
     ) -> None:
@@ -198,6 +200,7 @@ class CoordinatorServicer:
         self._artifacts, self.transfer_threads = artifacts, ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
         self._writer, self._membership, self._published = writer, membership, get_published
         self._find_release_keys, self._limits = find_release_keys, limits
+        self._get_notification_status = get_notification_status
         self.pages = LogPager(writer)
 
     async def SubmitStatement(self, request: wire.SubmitStatementRequest, slot: ConcurrencySlot) -> Message:
@@ -321,12 +324,24 @@ class CoordinatorServicer:
 
         return await slot.in_thread(read)
 
+    async def GetNotificationStatus(
+        self, _: wire.GetNotificationStatusRequest, slot: ConcurrencySlot
+    ) -> Message:
+        status = await slot.in_thread(self._get_notification_status)
+        return wire.GetNotificationStatusResponse(
+            reachable_names=sorted(status.reachable),
+            refused_names=sorted(status.refused),
+            is_channel_down=status.is_channel_down,
+        )
+
     async def CreateInvitation(self, request: wire.CreateInvitationRequest, slot: ConcurrencySlot) -> Message:
         require(slot.caller.is_in_root, "invitation.not_allowed")
         require(request.name != slot.caller.name, "invitation.not_allowed")
         require(len(request.secret) == CODE_BYTES, "message.malformed")
         page = request.approval_page or None
         require(page is None or is_page_origin(page), "message.malformed")
+        email = request.email or None
+        require(email is None or bool(ADDRESS.fullmatch(email)), "message.malformed")
         try:
             name = check_name(request.name)
         except FormatError:
@@ -335,7 +350,7 @@ class CoordinatorServicer:
             name=name, organization=self._membership.organization, address="", code=request.secret
         )
         key = Key.of(invitation.key.public)
-        await slot.in_writer(self._writer, partial(take_invitation, name, key, page, slot.caller))
+        await slot.in_writer(self._writer, partial(take_invitation, name, key, page, email, slot.caller))
         await slot.in_thread(self._membership.refresh)
         return wire.CreateInvitationResponse()
 

@@ -12,8 +12,10 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.artifacts.service import explain_storage_failure
+from coordinator.commands.doctor_duties import examine_duties, examine_notifications
 from coordinator.commands.invitations import address_for_jobs
 from coordinator.log.rollback_detector import find_rollback
+from coordinator.membership.addresses import read_addresses
 from coordinator.membership.operator_changes import read_pending
 from coordinator.process.server_certificate import ServerTls, read_tls
 from coordinator.server.database_checks import check_database
@@ -186,6 +188,10 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         state = check_database(settings, storage)
         with storage.reading() as transaction:
             pending = read_pending(transaction, state, at=at)
+            addresses = read_addresses(transaction)
+        if state is not None:
+            with storage.reading(state.size) as transaction:
+                yield from examine_duties(transaction, state, at)
         coordinators = storage.coordinators()
         if storage.engines.postgresql:
             yield from _examine_replication(storage)
@@ -222,6 +228,7 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
             yield warning("This coordinator does not have the proposed log key", next_step)
     if standbys := [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]:
         yield passed_check(f"Standby coordinators: {names_text(standbys)}")
+    yield from examine_notifications(settings, addresses, state)
 
 
 def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:

@@ -9,7 +9,7 @@ from contextlib import closing
 from datetime import UTC, datetime
 from typing import Final
 
-from coordinator.commands import release_pipeline
+from coordinator.commands import mail_setup, release_pipeline
 from coordinator.commands.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
 from coordinator.commands.new_data_dir import (
     JOB_KEY,
@@ -73,7 +73,9 @@ _WITHOUT_STATUS_URL: Final = (
 )
 
 
-class Options(CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions):
+class Options(
+    CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions, mail_setup.MailOptions
+):
     """The options of ``quorumseal coordinator init``."""
 
     organization: str
@@ -102,6 +104,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     )
     parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
     release_pipeline.add_pipeline_options(parser)
+    mail_setup.add_mail_options(parser)
     add_layout_options(parser)
     add_directory_option(parser)
 
@@ -124,6 +127,7 @@ def run(options: Options) -> int:
         write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
+            mail_setup.set_up_mail(options, invitations, transaction, directory.settings_file)
             if options.job:
                 voucher = invitations.pop(release_pipeline.JOB_MACHINE).key
                 release_pipeline.enroll_job_machine(transaction, settings, voucher)
@@ -138,7 +142,7 @@ def run(options: Options) -> int:
             {"done": True, **places, "invitations": lines, "workflows": workflows, "warnings": warnings}
         )
     else:
-        _draw(settings, policy, invitations, workflows, warnings)
+        _draw(settings, policy, invitations, workflows, warnings, mail=mail_setup.describe_mail(options))
     return ExitCode.DONE
 
 
@@ -183,6 +187,8 @@ def _draw(
     invitations: Mapping[str, Invitation],
     workflows: Mapping[str, str],
     warnings: list[str],
+    *,
+    mail: str,
 ) -> None:
     screen, directory = Screen(sys.stdout), settings.directory
     name, path = settings.organization, shell_quote(str(directory.path))
@@ -193,6 +199,7 @@ def _draw(
         screen.say(Severity.WARNING, warning)
     dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
     screen.say(Severity.FACT, dependency.format(url=policy.status_url))
+    screen.say(Severity.FACT, mail)
     for file, text in workflows.items():
         sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}\n")
         screen.say(Severity.WAITING, _SET_SOURCE)

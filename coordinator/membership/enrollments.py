@@ -8,6 +8,7 @@ invitation or a signing key that the policy already lists for the member.
 from datetime import datetime, timedelta
 from typing import Final
 
+from coordinator.membership.addresses import adopt_invited_address, check_invited_address
 from coordinator.membership.members import Caller, MemberDirectory, keys_of
 from coordinator.membership.store import INVITATION_LIFETIME, EnrollmentCredential, put, remove
 from coordinator.storage.storage import Transaction
@@ -69,6 +70,7 @@ def invite_as(
     key: Key,
     *,
     page: str | None,
+    email: str | None,
     at: datetime,
 ) -> None:
     """Store an administrator's invitation in place of their earlier invitations for the same name.
@@ -79,6 +81,8 @@ def invite_as(
     own = [entry for entry in members.snapshot.credentials.values() if entry.sponsor_key == sponsor.key.id]
     if any((entry.name, entry.key) == (name, key) for entry in own):
         return  # This is a retry after a lost response.
+    if email is not None:
+        check_invited_address(transaction, members, name, email)
     require(key.id not in _owners_of_keys(members, but=None), "key.taken")
     others = (entry for entry in own if entry.name != name and entry.key.id in members.active_credentials)
     count = sum(bool(entry.envelope or (entry.expires and at < entry.expires)) for entry in others)
@@ -91,6 +95,7 @@ def invite_as(
         key=key,
         expires=at + INVITATION_LIFETIME,
         page=page,
+        email=email,
         sponsor=sponsor.name,
         sponsor_key=sponsor.key.id,
         previous_keys=members.listed.get(name),
@@ -111,6 +116,7 @@ def retire_credentials(transaction: Transaction, members: MemberDirectory, *, at
         if credential.expires is None or credential.expires + _RETENTION < at:
             remove(transaction, EnrollmentCredential, name)
         elif not is_active and not credential.is_over:
+            adopt_invited_address(transaction, members, credential)
             put(transaction, name, replace(credential, is_over=True))
 
 

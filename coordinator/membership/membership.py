@@ -301,9 +301,20 @@ def _members_of(batch: Batch) -> MemberDirectory:
     return MemberDirectory(load_membership(batch.transaction), batch.state_machine.state)
 
 
-def take_invitation(name: str, key: Key, page: str | None, sponsor: Caller, batch: Batch) -> None:
+def take_invitation(
+    name: str, key: Key, page: str | None, email: str | None, sponsor: Caller, batch: Batch
+) -> None:
     """Store an invitation that a policy administrator has created. This is a work item for the writer."""
-    invite_as(sponsor, batch.transaction, _members_of(batch), name, key, page=page, at=batch.state_machine.at)
+    invite_as(
+        sponsor,
+        batch.transaction,
+        _members_of(batch),
+        name,
+        key,
+        page=page,
+        email=email,
+        at=batch.state_machine.at,
+    )
 
 
 def take_enrollment(envelope: Envelope, organization: str, batch: Batch) -> str:

@@ -2,7 +2,7 @@
 """Notifies people about requests, releases, and policy changes by email, Slack, and signed webhooks.
 
 Notifications are not stored in a message queue. ``request_events``, ``release_events``, and ``policy_events``
-derive the notifications that currently apply from the log.
+derive the notifications that currently apply from the log. ``duty_events`` repeats who owes what.
 
 Each channel (see ``quorumseal.channels``) has its own ``dispatcher``, which sends the notifications that it
 has not yet sent, and retries for up to a week. After an outage, people therefore receive the notifications

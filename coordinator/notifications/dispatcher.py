@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the log and sends the notifications that are due through one channel.
 
-The dispatcher works on topics, each of which is either the policy or one release. The dispatcher derives a
+The dispatcher works on topics: the policy, everyone's duties, and each release. The dispatcher derives a
 topic's current notifications and sends the notifications that it has not sent before. The dispatcher's
 position in the log and its record of sent notifications are stored in the database, so a restarted or standby
 coordinator can continue from there.
@@ -9,12 +9,20 @@ coordinator can continue from there.
 
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
+from coordinator.notifications.duty_events import (
+    Duty,
+    assign_duties,
+    list_unfinished_releases,
+    summarize_duties,
+)
 from coordinator.notifications.policy_events import draw_policy_events
 from coordinator.notifications.release_events import APPROVED, ReleaseEvents
 from coordinator.publishing.release_scans import (
@@ -27,14 +35,21 @@ from coordinator.publishing.release_scans import (
 from coordinator.publishing.signing_facts import read_signing_facts
 from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from coordinator.services.passkey_links import passkey_link
-from quorumseal.channels.notification import Message, Notification, SendError, members, without_agent
+from quorumseal.channels.notification import (
+    Channel,
+    Message,
+    Notification,
+    SendError,
+    recipients,
+    without_agent,
+)
 from quorumseal.channels.settings import SERVICE, NotificationSettings, read_settings
-from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Document, read_file, write_file
+from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.record.release_record import digests_to_read, make_record
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import (
     CeremonyState,
@@ -45,10 +60,10 @@ from quorumseal.replay.ceremony_state import (
 from quorumseal.replay.log_state import LogState, get_ceremony_state
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.replay.vetoes import vetoes_among
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
-from quorumseal.terminal.formatting import names_text
 
 MAX_NOTIFICATION_AGE: Final = timedelta(days=7)
 RECHECK_INTERVAL: Final = timedelta(seconds=30)
@@ -59,6 +74,9 @@ The delay is short because a veto window can be only a few minutes long.
 """
 _UPLOAD_POLL_INTERVAL: Final = timedelta(seconds=2)
 _POLICY: Final = "the policy"
+_DUTIES: Final = "duties"
+_RELEASES_PER_PASS: Final = 10
+"""Duties are collected over several passes, so that a backlog cannot delay an urgent notification."""
 _INITIAL_COMMITS: Final = 100
 """The number of recent commit entries in which a new channel looks for active holds and break-glass."""
 _MARK_BYTES: Final = 8
@@ -82,9 +100,29 @@ class ChannelDispatcher:
 
     def __init__(self, context: ServiceContext, settings: NotificationSettings, name: str) -> None:
         self._context, self._settings, self._name = context, settings, name
-        self._channel = settings.channels[name]
         self._next_check: dict[str, datetime] = {}
         self._retry_delays: dict[str, timedelta] = {}
+
+        self._unread_releases: list[str] = []
+        self._collected_duties: list[Duty] = []
+        self._duties_found_at: dict[str, datetime] = {}
+
+        self.is_down = False
+        """Whether the receiver was unavailable at the latest attempt."""
+        self._refused: dict[str, str | None] = {}
+        """The recipients whose latest message was refused, with the stored address that they had then."""
+
+    def find_refused(self) -> set[str]:
+        """Return whose latest message was refused, unless the operator has corrected the address since."""
+        addresses = self._context.addresses()
+        return {name for name, address in self._refused.copy().items() if addresses.get(name) == address}
+
+    def read_channel(self) -> Channel:
+        """Return the channel, with the addresses that are stored now."""
+        return self._read_settings().channels[self._name]
+
+    def _read_settings(self) -> NotificationSettings:
+        return self._settings.with_addresses(self._context.addresses())
 
     def follow(self, stop: threading.Event) -> None:
         """Send notifications until ``stop`` is set. Errors are reported to the host, and then retried."""
@@ -107,14 +145,16 @@ class ChannelDispatcher:
         # Each pass has a time limit, so that a backlog cannot delay a new urgent notification. Topics that
         # failed earlier go last, so that they cannot starve the other topics.
         ends_at, settled = time.monotonic() + WAIT_SECONDS, set()
-        due = sorted(filter(self._is_due, (_POLICY, *cursor.watched)), key=self._retry_delays.__contains__)
+        due = sorted(
+            filter(self._is_due, (_POLICY, *cursor.watched, _DUTIES)), key=self._retry_delays.__contains__
+        )
         while due and time.monotonic() < ends_at:
             if self._process(topic := due.pop(0), cursor.since):
                 settled.add(topic)
         cursor = replace(cursor, watched=tuple(name for name in cursor.watched if name not in settled))
         if (written := write_file(cursor)) != stored_value:
             self._save("route", written)
-        return bool(due)
+        return bool(due) or self._is_due(_DUTIES)
 
     def _create_cursor(self) -> ChannelCursor:
         with self._context.log() as (state, history):
@@ -141,6 +181,10 @@ class ChannelDispatcher:
             affected, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
         if entries:
             self._next_check.pop(_POLICY, None)
+        if any(stored.entry.type is EntryType.POLICY for stored in entries):
+            # Whatever was collected under the old policy may no longer be possible.
+            self._unread_releases.clear()
+            self._next_check.pop(_DUTIES, None)
         cursor = replace(cursor, position=cursor.position + len(entries), scans=scans or None)
         return self._watching(cursor, ceremonies, affected)
 
@@ -164,10 +208,7 @@ class ChannelDispatcher:
     def _process(self, topic: str, since: datetime) -> bool:
         """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
         with reporting(self._context, SERVICE, f"{topic} by {self._name}"):
-            is_policy = topic == _POLICY
-            again = (
-                self._notify_about_policy(since) if is_policy else self._notify_about_release(topic, since)
-            )
+            again = self._notify(topic, since)
             self._retry_delays.pop(topic, None)
             if again is None:
                 self._next_check.pop(topic, None)
@@ -178,40 +219,81 @@ class ChannelDispatcher:
         self._retry_delays[topic], self._next_check[topic] = delay, self._context.now() + delay
         return False
 
+    def _notify(self, topic: str, since: datetime) -> datetime | None:
+        if topic == _POLICY:
+            return self._notify_about_policy(since)
+        if topic == _DUTIES:
+            return self._notify_about_duties()
+        return self._notify_about_release(topic, since)
+
     def _notify_about_policy(self, since: datetime) -> datetime:
         now, proposals = self._context.now(), self._context.proposals()
         with self._context.log() as (state, history):
             notifications = list(draw_policy_events(state, history, proposals, at=now))
-        with reporting(self._context, SERVICE, "members"):
-            self._check_members_reachable(state)
         self._send(None, notifications, state, since, now)
         return now + RECHECK_INTERVAL
 
-    def _check_members_reachable(self, state: LogState) -> None:
-        channels = self._settings.channels.values()
-        if unreachable := sorted(
-            name for name in members(state) if not any(channel.reaches(name) for channel in channels)
-        ):
-            reason = f"{names_text(unreachable)} would not be notified of a break-glass release"
-            next_step = (
-                "In coordinator.toml, add to.NAME for each of them to a channel under [notifications], and "
-                "restart the coordinator."
-            )
-            raise UserFacingError("notification.undelivered", reason, next_step, cause="no_address")
+    def _notify_about_duties(self) -> datetime:
+        """Read some unfinished releases, and announce the new duties once all of them have been read."""
+        now = self._context.now()
+        settings = self._read_settings()
+        with self._context.log() as (state, history):
+            if not self._unread_releases:
+                self._unread_releases = list_unfinished_releases(
+                    self._context.get_value, state, history, at=now
+                )
+                self._collected_duties = []
+
+            for _ in range(min(len(self._unread_releases), _RELEASES_PER_PASS)):
+                record, _ceremonies = self._read_release(self._unread_releases.pop(0), state, history, now)
+                self._collected_duties += assign_duties(record, state, settings.reaches)
+
+        if self._unread_releases:
+            return now
+        self._send_duties(self._collected_duties, state, now)
+        return now + RECHECK_INTERVAL
+
+    def _send_duties(self, duties: Sequence[Duty], state: LogState, now: datetime) -> None:
+        found_at = {duty.identity: self._duties_found_at.get(duty.identity, now) for duty in duties}
+        self._duties_found_at = found_at
+
+        # A duty that has ended is forgotten, so that it is announced again if it returns.
+        stored = self._load_marks(_DUTIES)
+        sent = stored.intersection(map(_mark, found_at))
+        if sent != stored:
+            self._save_marks(_DUTIES, sent)
+
+        news = defaultdict(list)
+        for duty in duties:
+            if _mark(duty.identity) not in sent and found_at[duty.identity] + duty.delay <= now:
+                news[duty.recipient].append(duty)
+
+        channel = self.read_channel()
+        messages: list[Message] = []
+        for own in news.values():
+            notification = summarize_duties(own, since=max(found_at[duty.identity] for duty in own))
+            releases = {duty.release for duty in own}
+            release = releases.pop() if len(releases) == 1 else None
+            messages += self._address(channel, notification, release, state, set())
+
+        for message in self._deliver(channel, messages):
+            sent.update(_mark(duty.identity) for duty in news[message.to[0]])
+            self._save_marks(_DUTIES, sent)
+
+    def _read_release(
+        self, release: str, state: LogState, history: LogHistory, now: datetime
+    ) -> tuple[ReleaseRecord, Sequence[CeremonyState]]:
+        product, _, version = release.partition("@")
+        ceremonies = ceremonies_of(history, product, version)
+        attachments = self._context.attachments(digests_to_read(ceremonies, history))
+        facts = read_signing_facts(self._context.get_value, history, release)
+        return make_record(ceremonies, state, history, attachments, at=now, facts=facts), ceremonies
 
     def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
         """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
-        now, (product, _, version) = self._context.now(), release.partition("@")
+        now = self._context.now()
         with self._context.log() as (state, history):
-            ceremonies = ceremonies_of(history, product, version)
-            record = make_record(
-                ceremonies,
-                state,
-                history,
-                self._context.attachments(digests_to_read(ceremonies, history)),
-                at=now,
-                facts=read_signing_facts(self._context.get_value, history, release),
-            )
+            record, ceremonies = self._read_release(release, state, history, now)
             events = ReleaseEvents(record, ceremonies, state, history)
             notifications = list(events.draw())
         # Approvers are invited once they can download the files. Urgent requests never wait.
@@ -234,29 +316,50 @@ class ChannelDispatcher:
         since: datetime,
         now: datetime,
     ) -> None:
-        """Send the unsent notifications. If only some recipients fail, try the others before raising."""
-        key = f"told {release or state.policy.digest}"
-        stored_value = self._load(key) or b""
-        offsets = range(0, len(stored_value), _MARK_BYTES)
-        sent = {stored_value[start : start + _MARK_BYTES] for start in offsets}
+        """Send the notifications that are due and have not been sent."""
+        topic = release or state.policy.digest
+        sent = self._load_marks(topic)
+        channel = self.read_channel()
+
         oldest = max(since, now - MAX_NOTIFICATION_AGE)
         fresh = (notification for notification in notifications if oldest <= notification.at <= now)
+        messages = (message for due in fresh for message in self._address(channel, due, release, state, sent))
+        for message in self._deliver(channel, messages):
+            sent.update(mark for name in message.to for mark in _marks(message.notification, name))
+            self._save_marks(topic, sent)
+
+    def _deliver(self, channel: Channel, messages: Iterable[Message]) -> Iterator[Message]:
+        """Send and yield each message. If only some recipients fail, try the others before raising."""
         failure = None
-        for message in (message for due in fresh for message in self._address(due, release, state, sent)):
+        for message in messages:
             if not self._context.is_serving:
                 raise SendError("this coordinator is now a standby")
             try:
                 self._check_published(message.notification)
-                self._channel.send(message, at=self._context.now())
+                self._send_and_record(channel, message)
             except SendError as error:
                 if error.is_down:
                     raise
                 failure = error
             else:
-                sent |= {mark for name in message.to for mark in _marks(message.notification, name)}
-                self._save(key, b"".join(sorted(sent)))
+                yield message
         if failure is not None:
             raise failure
+
+    def _send_and_record(self, channel: Channel, message: Message) -> None:
+        """Send a message, and remember the result for ``report_status``."""
+        try:
+            channel.send(message, at=self._context.now())
+        except SendError as error:
+            self.is_down = error.is_down
+            if not error.is_down:
+                addresses = self._context.addresses()
+                self._refused.update({name: addresses.get(name) for name in message.to})
+            raise
+
+        self.is_down = False
+        for name in message.to:
+            self._refused.pop(name, None)
 
     def _check_published(self, notification: Notification) -> None:
         """Delay an "approved" notification until the bundle is actually in all its locations (D2)."""
@@ -264,16 +367,21 @@ class ChannelDispatcher:
             raise SendError("the notification is delayed until the bundle is in all its locations")
 
     def _address(
-        self, notification: Notification, release: str | None, state: LogState, sent: set[bytes]
+        self,
+        channel: Channel,
+        notification: Notification,
+        release: str | None,
+        state: LogState,
+        sent: set[bytes],
     ) -> Iterator[Message]:
         organization, phones = state.root.organization, without_agent(state)
-        reached = sorted(filter(self._channel.reaches, notification.to))
+        reached = sorted(filter(channel.reaches, notification.to & recipients(state)))
         unsent = [name for name in reached if _marks(notification, name)[1] not in sent]
-        for names in self._channel.group(unsent):
+        for names in channel.group(unsent):
             is_reminder = all(_marks(notification, name)[0] in sent for name in names)
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, name)[1] for name in names)
-            link = notification.phone_links.get(names[0]) if self._channel.is_personal else None
+            link = notification.phone_links.get(names[0]) if channel.is_personal else None
             to_decide = passkey_link(self._context, *link, names[0]) if link else None
             yield Message(
                 id=sha256(organization.encode() + marks).hexdigest(),
@@ -285,6 +393,13 @@ class ChannelDispatcher:
                 command="" if phones.issuperset(names) else notification.command,
                 link=to_decide or self._settings.find_page(release),
             )
+
+    def _load_marks(self, topic: str) -> set[bytes]:
+        stored = self._load(f"told {topic}") or b""
+        return {stored[start : start + _MARK_BYTES] for start in range(0, len(stored), _MARK_BYTES)}
+
+    def _save_marks(self, topic: str, marks: set[bytes]) -> None:
+        self._save(f"told {topic}", b"".join(sorted(marks)))
 
     def _load(self, name: str) -> bytes | None:
         return self._context.get_value(SERVICE, f"{self._name} {name}")
@@ -303,15 +418,37 @@ def _find_vetoed(history: LogHistory, start: int, end: int) -> Iterator[Ceremony
 def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:
     """Return two short hashes that record a message to a person: for any round, and for this round."""
     matter = f"{name} {notification.kind} {notification.about}"
-    texts = (matter, f"{matter} {notification.round}")
-    ever, now = (sha256(text.encode()).digest()[:_MARK_BYTES] for text in texts)
-    return ever, now
+    return _mark(matter), _mark(f"{matter} {notification.round}")
+
+
+def _mark(text: str) -> bytes:
+    return sha256(text.encode()).digest()[:_MARK_BYTES]
+
+
+def report_status(context: ServiceContext, dispatchers: Sequence[ChannelDispatcher]) -> NotificationStatus:
+    """Report who can be notified. No receiver is contacted, so a dead mail server cannot delay the caller."""
+    with context.log() as (state, _):
+        names = recipients(state)
+
+    reachable: set[str] = set()
+    refused: set[str] = set()
+    for dispatcher in dispatchers:
+        refused_here = names & dispatcher.find_refused()
+        refused |= refused_here
+        if not dispatcher.is_down:
+            reachable.update(filter(dispatcher.read_channel().reaches, names - refused_here))
+
+    return NotificationStatus(
+        reachable=frozenset(reachable),
+        refused=frozenset(refused),
+        is_channel_down=any(dispatcher.is_down for dispatcher in dispatchers),
+    )
 
 
 def find_settings(settings_file: Path) -> NotificationSettings | None:
     """Return the settings in the ``[notifications]`` table, or None if there is no such table."""
     with reading_settings(settings_file, "notifications") as fields:
-        return read_settings(fields, settings_file.parent) if fields.names() else None
+        return read_settings(fields, settings_file.parent, has_addresses=True) if fields.names() else None
 
 
 def serve(context: ServiceContext, stop: threading.Event) -> None:
@@ -319,6 +456,7 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
     if (settings := find_settings(context.settings_file)) is None:
         return
     dispatchers = {name: ChannelDispatcher(context, settings, name) for name in settings.channels}
+    context.get_notification_status = partial(report_status, context, list(dispatchers.values()))
     threads = [
         threading.Thread(target=dispatcher.follow, args=(stop,), name=name, daemon=True)
         for name, dispatcher in dispatchers.items()

@@ -20,7 +20,6 @@ from quorumseal.terminal.times import day_text, time_text
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
 """How many days before the policy expires the administrators are reminded."""
-_MAX_LISTED_RELEASES: Final = 10
 _BLOCKED_KEY_TEXT: Final = (
     "Approvals that this key signed no longer count toward open requests."
     " The policy administrators must revoke or unblock the key."

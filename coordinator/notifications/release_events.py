@@ -12,13 +12,13 @@ from typing import Final
 from coordinator.notifications.request_events import (
     VETO_REASON_HINT,
     RequestEvents,
-    count_warnings,
     describe_approvals,
+    warnings_suffix,
 )
 from quorumseal.channels.notification import AUDIT, Notification, everybody, half_time, latest_round
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
@@ -27,10 +27,13 @@ from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState
 from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.termination import with_signed_end
+from quorumseal.rules.work import find_abandoned_work
 from quorumseal.statements.notes import GoAhead, Unreadable
 from quorumseal.terminal.delivery_text import delivery_line
+from quorumseal.terminal.duty_text import command_text
 from quorumseal.terminal.formatting import names_text
-from quorumseal.terminal.summary_line import Viewer, ratification_text, stale_signatures_text, verdict_line
+from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
 
 APPROVED: Final = "approved"
@@ -81,7 +84,7 @@ class ReleaseEvents:
         elif record.is_stopped:
             yield self._stopped_notice()
         elif verdict.state is ReleaseState.NEEDS_WITNESS:
-            yield self._witness_notice()
+            yield from self._draw_witnesses()
         elif verdict.state is ReleaseState.LAPSED:
             end = min(verdict.until or record.as_of, record.as_of)
             yield self._status_notice(
@@ -95,8 +98,15 @@ class ReleaseEvents:
 
         if record.late_vetoers:
             yield self._late_veto_notice()
+
+        ended = [
+            with_signed_end(ceremony, self._state, self._history) for ceremony in self._ceremonies.values()
+        ]
+        abandoned = {work.request.digest for work in find_abandoned_work(ended, self._state, self._history)}
         for request in record.requests:
-            yield from RequestEvents(record, request, self._ceremonies, self._state).draw()
+            events = RequestEvents(record, request, self._ceremonies, self._state)
+            yield from events.draw(is_abandoned=request.digest in abandoned)
+
         yield from self._draw_reports_due()
         yield from self._draw_deliveries()
 
@@ -127,8 +137,7 @@ class ReleaseEvents:
             "Only a hold or a revocation stops the release from verifying.",
             at=first_veto.at,
         )
-        command = f"quorumseal hold {self._ceremony.release} --reason TEXT"
-        return replace(notice, about=first_veto.digest, to=everybody(self._state), command=command)
+        return replace(notice, about=first_veto.digest, to=everybody(self._state))
 
     def _stopped_notice(self) -> Notification:
         verdict, since = self._record.verdict, self._find_stop_time()
@@ -138,8 +147,7 @@ class ReleaseEvents:
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
         if verdict.validity is Validity.REVOKED_KEY:
-            command = notice.command if self._main.vetoed_by else "quorumseal request --reapprove"
-            return replace(notice, to=notice.to | {AUDIT}, command=command)
+            return replace(notice, to=notice.to | {AUDIT})
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
@@ -160,16 +168,16 @@ class ReleaseEvents:
             times += [stored.entry.at for stored in logged if stored.entry.digest in commits]
         return max(times)
 
-    def _witness_notice(self) -> Notification:
-        witnesses = self._who(PendingAction.WITNESS)
+    def _draw_witnesses(self) -> Iterator[Notification]:
         waits = "Break-glass release is waiting" if self._record.verdict.break_glass else "Waiting"
-        notice = self._status_notice(
-            "witness",
-            f"{waits} for a witness: {self._name}",
-            f"{names_text(witnesses, 'or')} must run their agent so that it can cosign the log.",
-            at=self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS,
-        )
-        return replace(notice, to=notice.to | {*witnesses}, command="quorumseal agent run --once")
+        for step in self._steps(PendingAction.WITNESS):
+            notice = self._status_notice(
+                "witness",
+                f"{waits} for a witness: {self._name}",
+                f"{names_text(step.signers, 'or')} must run their agent so that it can cosign the log.",
+                at=self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS,
+            )
+            yield replace(notice, to=notice.to.union(step.signers), command=command_text(step, self._record))
 
     def _draw_approved(self) -> Iterator[Notification]:
         record, main = self._record, self._main
@@ -185,32 +193,28 @@ class ReleaseEvents:
                 "provisional",
                 f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
                 *describe_approvals(main),
-                *filter(None, [ratification_text(record)]),
                 at=at,
                 line=f"{self._name} is a break-glass release, which expires without the regular approvals",
             )
-            ratifiers = self._who(PendingAction.RATIFY)
-            command = f"quorumseal request {self._ceremony.release}" if ratifiers else notice.command
-            yield replace(notice, round=str(at), command=command)
+            yield replace(notice, round=str(at))
         elif since < freed <= record.as_of:
             subject = f"The hold on {self._name} has ended"
             notice = self._status_notice("hold-ended", subject, at=freed, line=f"{self._name} is valid again")
             yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
         elif not is_in_doubt and not record.late_vetoers:
-            subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
+            warnings = warnings_suffix(sum(shared.finding.is_warning for shared in main.findings))
+            subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{warnings}"
             details = (*describe_approvals(main), *map(delivery_line, record.deliveries))
             notice = self._status_notice(APPROVED, subject, *details, at=since + MIN_APPROVED_TIME)
             yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
 
     def _draw_deliveries(self) -> Iterator[Notification]:
         """Yield the results of deliveries. Nobody has to act on a failure that will be retried."""
-        record, name, release = self._record, self._name, self._ceremony.release
+        record, name = self._record, self._name
         go_aheads = self._ceremony.declarations(GoAhead)
         asked = frozenset({self._main.requester, *(go_ahead.signer for go_ahead in go_aheads)})
-        able, publish = frozenset(self._who(PendingAction.PUBLISH)), f"quorumseal publish {release}"
-        waiting = []
         for delivery in record.deliveries:
-            target, to, command = delivery.target, asked, f"quorumseal show {release}"
+            target, to = delivery.target, asked
             # The publisher's date identifies a result even after a ratification becomes the main request.
             about, at = f"{target} {delivery.at}", delivery.at + MIN_APPROVED_TIME
             advice = f"The command's output is in ~/.quorumseal/publish/{target}/output.log on the publisher."
@@ -220,28 +224,22 @@ class ReleaseEvents:
                 kind, subject = "delivery-refused", f"Delivery to {target} refused: {name}"
             elif delivery.reason is DeliveryReason.ATTEMPTS:
                 kind, subject = "delivery-failed", f"Delivery to {target} failed: {name}"
-                to, command, at = asked | able, publish, record.as_of
+                at = record.as_of
             elif delivery.state is DeliveryState.NOT_WITHDRAWN:
                 kind, subject = "not-withdrawn", f"Revoked, but not withdrawn from {target}: {name}"
                 to, at, advice = everybody(self._state), record.as_of, ""
                 about = f"{record.main_request} {target}"
             else:
-                if delivery.state is DeliveryState.NEEDS_PUBLISH:
-                    waiting.append(delivery_line(delivery))
                 continue
             notice = self._status_notice(kind, subject, at=at, line=delivery_line(delivery))
             paragraphs = (*notice.paragraphs, *filter(None, [advice]))
-            yield replace(notice, about=about, to=to, command=command, paragraphs=paragraphs)
-        if waiting:  # One go-ahead covers all targets, so one notification does too.
-            subject, line = f"Ready to publish: {name}", "\n".join(waiting)
-            notice = self._status_notice("publish", subject, at=record.as_of, line=line)
-            yield replace(notice, round=str(len(go_aheads)), to=able, command=publish)
+            yield replace(notice, about=about, to=to, paragraphs=paragraphs)
 
     def _draw_reports_due(self) -> Iterator[Notification]:
         settings = self._state.settings
         if isinstance(settings, Unreadable):  # This version does not know when reports are due.
             return
-        for step in (step for step in self._record.next_steps if step.action is PendingAction.REPORT):
+        for step in self._steps(PendingAction.REPORT):
             ceremony = self._ceremonies[step.request or ""]
             start = ceremony.chain[-1].entry.at
             end = start + settings.report_within
@@ -252,12 +250,12 @@ class ReleaseEvents:
                 to=frozenset(step.signers),
                 subject=f"Incident report due for the break-glass release of {self._name}",
                 paragraphs=(f"{names_text(step.signers, 'or')} must submit the report by {time_text(end)}.",),
-                command=f"quorumseal report {ceremony.release} --reason TEXT",
+                command=command_text(step, self._record),
             )
             if self._record.as_of < end:
                 yield due
             subject = f"Incident report overdue for the break-glass release of {self._name}"
             yield replace(due, kind="report-late", at=end, to=due.to | {AUDIT}, subject=subject)
 
-    def _who(self, task: PendingAction) -> list[str]:
-        return [name for step in self._record.next_steps if step.action is task for name in step.signers]
+    def _steps(self, action: PendingAction) -> list[NextStep]:
+        return [step for step in self._record.next_steps if step.action is action]

@@ -17,7 +17,7 @@ from typing import Final
 from quorumseal.channels.notification import Notification, everybody, half_time, latest_round, members
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, RequestRecord
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.log_state import LogState
@@ -29,13 +29,14 @@ from quorumseal.rules.pending_approvers import (
     who_could_veto,
 )
 from quorumseal.statements.policy_settings import EVERYONE
-from quorumseal.terminal.duty_text import next_commands
+from quorumseal.terminal.duty_text import command_text, purpose_text
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.summary_line import (
     Viewer,
     ended_headline,
     missing_text,
     request_line,
+    request_name,
     selector_text,
 )
 from quorumseal.terminal.times import clock_text, time_text
@@ -69,26 +70,35 @@ class RequestEvents:
         self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
         self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
 
-    def draw(self) -> Iterator[Notification]:
+    def draw(self, *, is_abandoned: bool) -> Iterator[Notification]:
         """Yield the notifications for this request.
 
         The result can include notifications that were already sent or are not yet due.
+
+        Args:
+            is_abandoned: Whether the request has ended without a decision, and left unfinished work.
         """
         request = self._request
         if request.veto_deadline is not None:
             if request.action is Action.BREAK_GLASS:
                 yield from self._draw_veto_window(request.veto_deadline)
         elif request.is_open:
-            invited = sorted(approvers_to_notify(self._ceremony, self._state))
+            deciders = self._signers_of(PendingAction.DECIDE)
+            invited = sorted(deciders & approvers_to_notify(self._ceremony, self._state))
             yield from filter(self._is_worth_sending, map(self._invite, invited))
             yield from self._offer_vetoes()
             if request.action is Action.BREAK_GLASS:
                 yield self._break_glass_alert(
                     everybody(self._state) - {*invited}, "break-glass", "was requested"
                 )
-            elif request.pending_approvers:
+            elif deciders:
                 yield self._unanswered_notice()
-        elif self._ceremony.ended_at is not None and not (self._ceremony.is_committed or self._continues()):
+        elif request.is_interrupted and self._is_requested_again():
+            return
+        elif request.is_interrupted and is_abandoned and request.action is not Action.BREAK_GLASS:
+            # Until the deadline, ``duty_events`` asks people to repeat the request.
+            yield self._never_repeated_notice()
+        elif self._ceremony.ended_at is not None and not self._ceremony.is_committed:
             is_announced_with_regular = self._regular and _have_failed_together(request, self._regular)
             if not is_announced_with_regular:
                 yield self._ended_notice(self._ceremony.ended_at)
@@ -115,20 +125,25 @@ class RequestEvents:
             command=f"quorumseal show {self._ceremony.release}",
         )
 
-    def _continues(self) -> bool:
-        """Return whether an interrupted request was or can be resumed, which ``policy_events`` reports."""
-        request, record = self._request, self._record
-        later = record.requests[record.requests.index(request) + 1 :]
-        return request.is_interrupted and (
-            any(step.request == request.digest for step in record.next_steps)
-            or any((other.requester, other.action) == (request.requester, request.action) for other in later)
-        )
+    def _is_requested_again(self) -> bool:
+        requests = self._record.requests
+        later = requests[requests.index(self._request) + 1 :]
+        return any(other.action is self._request.action for other in later)
+
+    @property
+    def _steps(self) -> list[NextStep]:
+        return [step for step in self._record.next_steps if step.request == self._request.digest]
+
+    def _signers_of(self, action: PendingAction) -> frozenset[str]:
+        return frozenset(name for step in self._steps if step.action is action for name in step.signers)
+
+    def _command_for(self, action: PendingAction) -> str:
+        """Return the command of the request's step with this action, or else the one that only shows it."""
+        commands = (command_text(step, self._record) for step in self._steps if step.action is action)
+        return next(commands, self._review_command)
 
     def _is_worth_sending(self, invitation: Notification) -> bool:
-        """Return False for a first invitation to approve a release if another notification replaces it.
-
-        That is either the summary of approvals to renew, or the alert about the request's open emergency.
-        """
+        """Return False for a first invitation that the alert about the request's emergency replaces."""
         round_at = latest_round(self._asked_at, self._request.deadline, at=self._record.as_of)
         if round_at != self._asked_at or self._request.action is not Action.RELEASE:
             return True
@@ -153,14 +168,19 @@ class RequestEvents:
         intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
         if request.action is Action.BREAK_GLASS:
             intro = f"{self._requester()} asks you to approve or reject this emergency release{role} now."
-        elif request.action is Action.RELEASE and (until := self._record.verdict.ratify_by):
+        elif not request.action.releases:
+            intro = f"{self._requester()} asks you to review and support this {request.noun}{role} by {due}."
+        elif until := self._record.verdict.ratify_by:
             intro += f" The emergency approval is valid only until {time_text(until)}."
 
         # After a veto, people are asked to review the request, and never to approve or ratify it.
         subject = _INVITATION_SUBJECTS[request.kind]
         if request.overrides and request.ratifies:
             subject = _INVITATION_SUBJECTS["release"]
-        suggests_approval = request.kind in ("break-glass", "ratification") and not request.overrides
+        command = self._review_command if request.overrides else self._command_for(PendingAction.DECIDE)
+
+        # The findings also include those of earlier requests, which a review of this request does not show.
+        warnings = {code for approval in request.approvals for code in approval.accepted_warnings}
 
         return Notification(
             kind="decide",
@@ -169,12 +189,12 @@ class RequestEvents:
             round=f"{round_at} {request.deadline}{self._link_round}",
             at=max(now, self._asked_at + _REQUESTER_INVITATION_DELAY) if name == request.requester else now,
             to=frozenset({name}),
-            subject=subject.format(self._name) + count_warnings(request),
+            subject=subject.format(self._name) + warnings_suffix(len(warnings)),
             paragraphs=(
                 "\n".join([intro, *_describe_vetoes(request), *describe_approvals(request)]),
-                f"The request {missing_text(request, Viewer())}.",
+                _describe_missing(request),
             ),
-            command=self._command("approve" if suggests_approval else "review"),
+            command=command,
             phone_links=self._phone_links([name]),
         )
 
@@ -183,15 +203,15 @@ class RequestEvents:
         text = f"{self._requester()} requested this release. Your phone can veto it, but cannot approve it."
         for name in who_could_only_veto(self._ceremony.ceremony, self._state.blocked):
             subject = f"You can veto {self._name}"
-            yield replace(self._invite(name), round="veto", subject=subject, paragraphs=(text,))
+            yield replace(self._invite(name), round="veto", subject=subject, paragraphs=(text,), command="")
 
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
-        steps = (step for step in self._record.next_steps if step.request == self._request.digest)
-        able = frozenset(name for step in steps if step.action is PendingAction.VETO for name in step.signers)
+        able = self._signers_of(PendingAction.VETO)
         until = clock_text(end)
         outcome = " ".join(self._predict_outcome())
-        advice = "If you agree, do nothing. Otherwise, review the request and reject it."
-        yield self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
+        advice = "If you agree, do nothing. Otherwise, reject the request."
+        alert = self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
+        yield replace(alert, command=self._command_for(PendingAction.VETO))
         yield self._break_glass_alert(
             everybody(self._state) - able, "veto", f"can be vetoed until {until}", outcome
         )
@@ -222,20 +242,19 @@ class RequestEvents:
                 *advice,
                 *expiry,
             ),
-            command=self._command("review"),
+            command=self._review_command,
             phone_links=self._phone_links(to),
         )
 
     def _unanswered_notice(self) -> Notification:
         request = self._request
-        waits = missing_text(request, Viewer())
         return Notification(
             kind="unanswered",
             about=request.digest,
             at=half_time(self._asked_at, request.deadline),
             to=frozenset({request.requester}),
             subject=f"Still waiting for approval: the {request.noun} of {self._name}",
-            paragraphs=(f"The request {waits}. The deadline is {time_text(request.deadline)}.",),
+            paragraphs=(f"{_describe_missing(request)} The deadline is {time_text(request.deadline)}.",),
             command=f"quorumseal show {self._ceremony.release}",
         )
 
@@ -249,23 +268,47 @@ class RequestEvents:
         elif self._is_overtaken():
             subject = f"Break-glass is no longer needed for {self._name}"
             line = f"{subject} because it has all regular approvals."
-        is_main = request.digest == self._record.main_request
-        reader = Viewer(name=request.requester if request.action is Action.RELEASE else None)
-        advice = dict(next_commands(self._record, reader) if is_main else ())
 
+        if is_emergency:
+            to = everybody(self._state)
+        elif request.ended_by and request.requester in members(self._state):
+            to = frozenset({request.requester})
+        else:
+            to = self._participants()
+        return self._ending(subject, line, to, at)
+
+    def _never_repeated_notice(self) -> Notification:
+        subject = f"{request_name(self._record, self._request)} expired"
+        line = f"{subject}, because nobody requested it again after a policy change."
+        return self._ending(subject, line, self._participants(), self._ceremony.deadline)
+
+    def _participants(self) -> frozenset[str]:
+        """Return the people who signed anything for the request, or the administrators if none is left."""
+        signers = {signed.decision.signer for signed in self._ceremony.decisions}
+        remaining = members(self._state) & (signers | {self._request.requester})
+        return remaining or self._state.root.persons
+
+    def _ending(self, subject: str, line: str, to: frozenset[str], at: datetime) -> Notification:
         text = f"{line} It was requested by {self._requester()}."
-        if request.vetoed_by:
+        if self._request.vetoed_by:
             text += f" {VETO_REASON_HINT}"
 
-        return Notification(
+        notice = Notification(
             kind="ended",
-            about=request.digest,
+            about=self._request.digest,
             at=at,
-            to=everybody(self._state) if is_emergency else frozenset({request.requester}),
+            to=to,
             subject=subject,
-            paragraphs=(text, *advice),
-            command=next(iter(advice.values()), f"quorumseal show {self._ceremony.release}"),
+            paragraphs=(text,),
+            command=f"quorumseal show {self._ceremony.release}",
         )
+
+        # Nobody owes an optional step, so no other message mentions it.
+        step = next((step for step in self._steps if step.is_optional and step.refusal is None), None)
+        if step is None:
+            return notice
+        label = f"To {purpose_text(step, self._record)}, {names_text(step.signers, 'or')} can run:"
+        return replace(notice, paragraphs=(text, label), command=command_text(step, self._record))
 
     def _is_overtaken(self) -> bool:
         """Return whether this is an emergency that ended because its regular request was approved first."""
@@ -296,8 +339,9 @@ class RequestEvents:
         request = self._request
         return request.requester + (f" (through {request.machine_signer})" if request.machine_signer else "")
 
-    def _command(self, verb: str) -> str:
-        return f"quorumseal {verb} {self._ceremony.release}{selector_text(self._record, self._request)}"
+    @property
+    def _review_command(self) -> str:
+        return f"quorumseal review {self._ceremony.release}{selector_text(self._record, self._request)}"
 
 
 def _have_failed_together(emergency: RequestRecord, regular: RequestRecord) -> bool:
@@ -315,12 +359,16 @@ def _describe_vetoes(request: RequestRecord) -> Iterator[str]:
         yield f"This request follows a veto by {names_text(request.overrides)}. {VETO_REASON_HINT}"
 
 
-def count_warnings(request: RequestRecord) -> str:
-    """Return a suffix for a subject line, such as ``: 3 warnings``.
+def _describe_missing(request: RequestRecord) -> str:
+    """Say for whom a request is waiting, and which roles still lack approvals."""
+    text = f"The request {missing_text(request, Viewer())}."
+    if roles := [f"{role.missing} from {role.label}" for role in request.roles if role.missing > 0]:
+        text += f" Missing approvals: {names_text(roles)}."
+    return text
 
-    The suffix is empty if there are no warnings.
-    """
-    count = sum(shared.finding.is_warning for shared in request.findings)
+
+def warnings_suffix(count: int) -> str:
+    """Return a suffix for a subject line, such as ``: 3 warnings``, which is empty if there are none."""
     return f": {count_text(count, 'warning')}" if count else ""
 
 

@@ -16,6 +16,7 @@ from typing import Final
 from coordinator.api.service_calls import JobAdmission, ReleaseKeyCalls
 from coordinator.api.servicer import take_statement
 from coordinator.log.head import LogHead, load_head
+from coordinator.membership.addresses import read_addresses
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.membership import take_enrollment
@@ -33,6 +34,7 @@ from quorumseal.record.awaited_holders import AwaitedHolder
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.attachments import Attachment
 
@@ -59,6 +61,8 @@ class ServiceContext:
         """Answers the RPCs about release keys. The release key service sets it."""
         self.job_admission: JobAdmission | None = None
         """Authenticates callers of the ``RequestReleaseForJob`` RPC. The service for CI jobs sets it."""
+        self.get_notification_status: Callable[[], NotificationStatus] = NotificationStatus
+        """Reports who can be notified. The notification service replaces it if there are channels."""
         self.is_uploading: Callable[[CeremonyState], bool] = lambda _: False
         writer.watch(self._wake)
 
@@ -134,6 +138,11 @@ class ServiceContext:
     def renew_status(self, max_age: timedelta) -> None:
         """Append a status entry for witnesses to cosign, unless the latest is newer than ``max_age``."""
         self._writer.run(lambda batch: batch.state_machine.refresh_status(max_age)).result()
+
+    def addresses(self) -> Mapping[str, str]:
+        """Return the stored email addresses by name. They can change while the coordinator runs."""
+        with self._writer.storage.reading() as transaction:
+            return read_addresses(transaction)
 
     def proposals(self) -> Sequence[Proposal]:
         """Return the policy proposals that are waiting for signatures or waiting to become active."""

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends notifications as email through an SMTP server."""
 
-import re
 import smtplib
 import socket
 import textwrap
@@ -15,13 +14,10 @@ from enum import StrEnum
 from hashlib import sha256
 from typing import Final
 
-from quorumseal.channels.notification import Message, SendError
+from quorumseal.channels.notification import COMMAND_INDENT, Message, SendError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.system.http_client import HttpClient, HttpRequestError, describe_network_error, tls_context
 
-ADDRESS: Final = re.compile(
-    r"[A-Za-z0-9.!#$%&'*+/=?^_`{|}~-]{1,64}@[A-Za-z0-9](?:[A-Za-z0-9.-]{0,252}[A-Za-z0-9])?"
-)
 _COLUMNS: Final = 76
 _UNFOLDED: Final = SMTP.clone(max_line_length=998)
 """Allows long lines, because the default limit would cause long links and message IDs to be encoded."""
@@ -118,7 +114,13 @@ def _write_email(message: Message, sender: str, mailbox: str, at: datetime) -> E
     mail["Auto-Submitted"] = "auto-generated"
     mail["Quorumseal-Kind"] = message.notification.kind
     lines = "\n\n".join(message.notification.paragraphs).split("\n")
-    text = "\n".join(textwrap.fill(line, _COLUMNS, break_on_hyphens=False) for line in lines)
-    parts = (text, f"    {message.command}" if message.command else None, message.link)
+    text = "\n".join(map(_wrap, lines))
+    parts = (text, COMMAND_INDENT + message.command if message.command else None, message.link)
     mail.set_content("\n\n".join(filter(None, parts)) + "\n")
     return mail
+
+
+def _wrap(line: str) -> str:
+    if line.startswith(COMMAND_INDENT):
+        return line
+    return textwrap.fill(line, _COLUMNS, break_on_hyphens=False)

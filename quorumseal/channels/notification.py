@@ -15,6 +15,8 @@ from quorumseal.replay.log_state import LogState
 AUDIT: Final = "audit"
 """The name of a special recipient who is not a signer, but receives all organization-wide notifications."""
 MAX_SEND_SECONDS: Final = 10.0
+COMMAND_INDENT: Final = "    "
+"""Starts a line that contains a command. Such a line is never wrapped, so that it can be pasted."""
 
 
 class Notification(Frozen, kw_only=True):
@@ -99,6 +101,11 @@ def everybody(state: LogState) -> frozenset[str]:
     The audit recipient is the special name ``audit``, which receives notifications but is not a signer.
     """
     return members(state) | {AUDIT}
+
+
+def recipients(state: LogState) -> frozenset[str]:
+    """Return everyone who may be notified at all. A machine's messages go to its operator."""
+    return everybody(state) | {signer.name for signer in state.policy.signers}
 
 
 def without_agent(state: LogState) -> frozenset[str]:

@@ -8,12 +8,13 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from quorumseal.channels.email_channel import ADDRESS, EmailChannel, SmtpSecurity
+from quorumseal.channels.email_channel import EmailChannel, SmtpSecurity
 from quorumseal.channels.notification import MAX_SEND_SECONDS, Channel
 from quorumseal.channels.webhooks import SlackChannel, WebhookChannel, find_secrets
 from quorumseal.errors import FormatError
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.rpc.recipients import ADDRESS
 from quorumseal.system.files import read_bytes
 from quorumseal.system.http_client import HttpClient, HttpUrl, parse_http_url, tls_context
 
@@ -21,7 +22,7 @@ SERVICE: Final = "notifications"
 MAX_CHANNELS: Final = 16
 _MAX_SECRET_BYTES: Final = 4096
 _EMAIL_KEYS: Final = "server", "security", "sender", "user", "password_file"
-_SERVER: Final = re.compile(r"([A-Za-z0-9.-]{1,253}|\[[0-9a-f:.]+\]):([0-9]{1,5})")
+MAIL_SERVER: Final = re.compile(r"([A-Za-z0-9.-]{1,253}|\[[0-9a-f:.]+\]):([0-9]{1,5})")
 
 
 class ChannelKind(StrEnum):
@@ -38,6 +39,18 @@ class NotificationSettings(Frozen):
     channels: Mapping[str, Channel]
     dashboard: str | None = None
 
+    def with_addresses(self, addresses: Mapping[str, str]) -> "NotificationSettings":
+        """Add the coordinator's stored addresses to each mail channel. Its own ``to`` takes precedence."""
+        channels = dict(self.channels)
+        for name, channel in self.channels.items():
+            if isinstance(channel, EmailChannel):
+                channels[name] = replace(channel, mailboxes={**addresses, **channel.mailboxes})
+        return replace(self, channels=channels)
+
+    def reaches(self, name: str) -> bool:
+        """Return whether any channel can send messages to the named recipient."""
+        return any(channel.reaches(name) for channel in self.channels.values())
+
     def find_page(self, release: str | None) -> str | None:
         """Return the dashboard URL for ``PRODUCT@VERSION``, or None without a release or a dashboard."""
         if release is None or self.dashboard is None:
@@ -46,8 +59,13 @@ class NotificationSettings(Frozen):
         return f"{self.dashboard}/releases/{product}/{quote(version, safe='')}"
 
 
-def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
-    """Parse the ``[notifications]`` table. File names in the table are relative to ``directory``."""
+def read_settings(
+    fields: FieldReader, directory: Path, *, has_addresses: bool = False
+) -> NotificationSettings:
+    """Parse the ``[notifications]`` table. File names in the table are relative to ``directory``.
+
+    A mail channel must list its recipients, unless the caller ``has_addresses`` of its own.
+    """
     names = [name for name in fields.names() if name != "dashboard" and isinstance(fields.value(name), dict)]
     fields.require_known("dashboard", *names)
     if not 1 <= len(names) <= MAX_CHANNELS:
@@ -56,6 +74,9 @@ def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
     if dashboard is not None:
         _read_address(dashboard, fields.path("dashboard"))
     channels = {name: _read_channel(fields.object(name), directory) for name in names}
+    for name, channel in channels.items():
+        if isinstance(channel, EmailChannel) and not (channel.mailboxes or has_addresses):
+            raise fields.object(name).invalid_field("to", "a table of email addresses")
     return NotificationSettings(channels=channels, dashboard=dashboard)
 
 
@@ -83,7 +104,7 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
 
 
 def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> EmailChannel:
-    server, security = _SERVER.fullmatch(fields.text("server")), fields.choice("security", SmtpSecurity)
+    server, security = MAIL_SERVER.fullmatch(fields.text("server")), fields.choice("security", SmtpSecurity)
     if server is None or not 0 < int(server[2]) < 1 << 16:
         raise fields.invalid_field("server", "HOST:PORT")
     login = (
@@ -93,14 +114,19 @@ def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> Emai
         raise fields.invalid_field("security", "starttls or tls, because a password is configured")
     if login and not "".join(login).isascii():
         raise FormatError(f"{fields.path('user')} and its password must be ASCII")
-    people = fields.object("to")
+
+    mailboxes = {}
+    if "to" in fields:
+        people = fields.object("to")
+        mailboxes = {name: _read_mailbox(people, name) for name in people.names()}
+
     return EmailChannel(
         host=server[1].strip("[]"),
         port=int(server[2]),
         security=security,
         sender=_read_mailbox(fields, "sender"),
         login=login,
-        mailboxes={name: _read_mailbox(people, name) for name in people.names()},
+        mailboxes=mailboxes,
         client=client,
     )
 

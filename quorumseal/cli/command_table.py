@@ -105,6 +105,7 @@ COMMANDS: Final = {
     ),
     "coordinator init": Command(f"{_OPERATOR}.init_command", "Create a coordinator and invite its signers"),
     "coordinator invite": Command(f"{_OPERATOR}.invite_command", "Invite an auditor or an initial signer"),
+    "coordinator email": Command(f"{_OPERATOR}.email_command", "List or change email addresses"),
     "coordinator run": Command(f"{_OPERATOR}.run_command", "Run the coordinator"),
     "coordinator backup": Command(f"{_OPERATOR}.backup_command", "Back up the coordinator while it runs"),
     "coordinator restore": Command(f"{_OPERATOR}.restore_command", "Restore from a backup or a log export"),

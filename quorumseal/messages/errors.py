@@ -479,6 +479,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("invitation.expired withdrawn", "This invitation was withdrawn or replaced", *_INVITE),
     ("invitation.not_allowed", "Only a policy administrator can invite a signer",
      "To see who the administrators are, run:", "policy show"),
+    ("invitation.email", "Only the operator can set an address for {signer}, who is a member or has one",
+     'Run the command without --email, and ask the operator to use "quorumseal coordinator email".'),
     ("invitation.too_many", "You already have {limit} invitations for people who are not in the policy yet",
      "Add those people first, or ask another administrator to run this command."),
     ("invitation.used", "This invitation was already used",

@@ -34,6 +34,7 @@ from quorumseal.rpc.protobuf_conversion import (
     write_duration,
     write_envelope,
 )
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.rpc.rpc_failover import RETRY_SECONDS, ChannelPool
 from quorumseal.rpc.transport import (
     COMMAND_SECONDS,
@@ -167,9 +168,20 @@ class GrpcTransport:
         request = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json()))
         self._call(request, wire.SubmitProposalResponse)
 
-    def create_invitation(self, name: str, secret: bytes, page: str | None = None) -> None:
-        request = wire.CreateInvitationRequest(name=name, secret=secret, approval_page=page or "")
+    def create_invitation(self, name: str, secret: bytes, page: str | None = None, email: str = "") -> None:
+        request = wire.CreateInvitationRequest(
+            name=name, secret=secret, approval_page=page or "", email=email
+        )
         self._call(request, wire.CreateInvitationResponse)
+
+    def get_notification_status(self) -> NotificationStatus:
+        answer = self._call(wire.GetNotificationStatusRequest(), wire.GetNotificationStatusResponse)
+        with _parsing_response():
+            return NotificationStatus(
+                reachable=frozenset(map(check_name, at_most(2 * MAX_SIGNERS, answer.reachable_names))),
+                refused=frozenset(map(check_name, at_most(2 * MAX_SIGNERS, answer.refused_names))),
+                is_channel_down=answer.is_channel_down,
+            )
 
     def needs_signing_key(self) -> bool:
         """Ask whether the caller's invitation is for a signer. An auditor does not need a signing key."""

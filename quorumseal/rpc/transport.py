@@ -19,6 +19,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
 from quorumseal.record.awaited_holders import AwaitedHolder
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.rules.proposal_document import Proposal
 from quorumseal.statements.attachments import Attachment
 
@@ -169,11 +170,14 @@ class Transport(LogSource, Protocol):
     def put_proposal(self, proposal: Proposal) -> None:
         """Propose a policy change, or add signatures to an existing proposal."""
 
-    def create_invitation(self, name: str, secret: bytes, page: str | None = None) -> None:
+    def create_invitation(self, name: str, secret: bytes, page: str | None = None, email: str = "") -> None:
         """As a policy administrator, register the secret of an invitation for the signer ``name``.
 
-        For a passkey, ``page`` is the origin of the approval page.
+        For a passkey, ``page`` is the origin of the approval page. Only a newcomer can get an ``email``.
         """
+
+    def get_notification_status(self) -> NotificationStatus:
+        """Return the coordinator's report on whom it can notify."""
 
     def enroll(self, enrollment: Envelope) -> None:
         """Submit the public keys of a new signer, or the replacement keys of an existing signer."""

@@ -91,8 +91,11 @@ class OfflineTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self._add(proposal)
 
-    def create_invitation(self, name: str, secret: bytes, page: str | None = None) -> None:  # noqa: ARG002
+    def create_invitation(self, name: str, secret: bytes, page: str | None = None, email: str = "") -> None:  # noqa: ARG002
         raise _needs_network("Creating an invitation")
+
+    def get_notification_status(self) -> NoReturn:
+        raise _needs_network("This command")
 
     def enroll(self, enrollment: Envelope) -> None:
         self._add(SignedItem(envelope=enrollment, is_enrollment=True))

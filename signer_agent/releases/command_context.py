@@ -29,6 +29,7 @@ from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatu
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.releases.confirmations import await_stops
+from signer_agent.releases.notified import draw_notified
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
     ReleaseId,
@@ -208,6 +209,7 @@ class CommandContext:
         *,
         requests: Sequence[str] = (),
         objections: Sequence[StoredEntry] = (),
+        shows_notified: bool = False,
     ) -> int:
         """Print the result of a command and the release's new status, and return the exit code.
 
@@ -218,6 +220,7 @@ class CommandContext:
             requests: The digests of the requests that the user made or approved. If one of them is an
                 approved hold or revocation, this method waits for its confirmation.
             objections: The objections that this command has logged, whose confirmation is awaited too.
+            shows_notified: Whether to say who is being notified, as the commands that make a request do.
 
         Raises:
             UserFacingError: The requests include a hold or revocation, but this command added nothing to it.
@@ -241,6 +244,8 @@ class CommandContext:
         report.draw(self.screen, self.agent)
         if not self.explain_transfer_file() and record is not None and not report.approved:
             draw_verdict(self.screen, record, self.viewer)
+            if shows_notified:
+                draw_notified(self.screen, self.agent, record)
             if record.is_stopped:
                 self._draw_after_stop(record)
             else:

@@ -187,7 +187,9 @@ def _join(
             approve_sent(agent, own, approval, review, comment)
             is_approver = True
     result = f"You {'approved' if is_approver else 'requested'} {subject}."
-    return context.finish(params.release, result, {"request": digests[0]}, requests=digests)
+    return context.finish(
+        params.release, result, {"request": digests[0]}, requests=digests, shows_notified=True
+    )
 
 
 def _is_approved(context: CommandContext, digests: Sequence[str]) -> bool:

@@ -210,7 +210,9 @@ def finish_request(
         upload_release(context.agent.transport, request.digest, params.uploads)
         result += " The upload is complete."
     more = {"request": request.digest, "targets": plain(publication_targets(context.agent, request))}
-    return context.finish(params.release, result, more, requests=[request.digest, *joined])
+    return context.finish(
+        params.release, result, more, requests=[request.digest, *joined], shows_notified=True
+    )
 
 
 def send_request(agent: Agent, draft: RequestDraft) -> Request:

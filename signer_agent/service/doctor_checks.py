@@ -41,6 +41,7 @@ from signer_agent.publisher.write_access import find_directory, read_write_acces
 from signer_agent.release_key.threshold.accept_command import open_share
 from signer_agent.release_key.threshold.share_files import ShareFiles
 from signer_agent.releases.awaited_holders import fetch_waits
+from signer_agent.releases.notified import examine_notifications
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_cosigner_name
 
@@ -61,6 +62,7 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
                 _examine_release_keys,
                 _examine_holder,
                 _examine_publisher,
+                examine_notifications,
             ):
                 yield from _run_check(check, agent)
 

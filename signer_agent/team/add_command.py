@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal team add``, which invites a new signer and proposes to add them to the policy."""
 
-from argparse import ArgumentParser
+from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from math import inf
 
@@ -12,6 +12,8 @@ from quorumseal.policy.policy_config import PolicyConfig
 from quorumseal.policy.satisfiability import check_policy_config
 from quorumseal.policy.team_changes import add_signer, set_accounts
 from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.recipients import ADDRESS
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.organization.edit_command import propose
 from signer_agent.startup import open_agent
 from signer_agent.team import arguments
@@ -38,6 +40,7 @@ class Options(InvitationOptions, arguments.AccountOptions):
 
     roles: frozenset[str]
     machine: bool
+    email: str | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -46,9 +49,16 @@ def add_arguments(parser: ArgumentParser) -> None:
     about = "their roles, separated by commas"
     add("roles", metavar="ROLES", nargs="?", default=frozenset(), type=arguments.read_roles, help=about)
     add("--machine", action="store_true", help="add a machine signer, such as a publisher")
+    add("--email", metavar="ADDRESS", type=_read_email, help="where to notify them, or a machine's operator")
     arguments.add_account_option(parser)
     add_invitation_options(parser)
     arguments.add_team_options(parser)
+
+
+def _read_email(text: str) -> str:
+    if not ADDRESS.fullmatch(text):
+        raise ArgumentTypeError("expected one email address, such as dave@acme.example")
+    return text
 
 
 def run(options: Options) -> int:
@@ -60,7 +70,7 @@ def run(options: Options) -> int:
         numbers = arguments.choose_accounts(config, name, options, asks_for=hosts)
         # A change that cannot work must fail now, and not after the person has joined.
         check_policy_config(set_accounts(config, name, numbers), is_first_policy=False)
-        enrollments = await_enrollments(agent, options, _command_of(options, numbers))
+        enrollments = await_enrollments(agent, options, _command_of(options, numbers), options.email or "")
         if not enrollments:
             return ExitCode.WAITING
         has_agent = all(enrollment.agent_key for enrollment in enrollments)
@@ -80,4 +90,7 @@ def _command_of(options: Options, numbers: Mapping[str, str]) -> str:
     """Return the arguments that repeat this command, including the answers to its prompts."""
     accounts = (f"--account {host}={number}" for host, number in numbers.items())
     words = options.name, ",".join(sorted(options.roles)), "--machine" if options.machine else "", *accounts
-    return " ".join(["team add", *filter(None, words)])
+    command = " ".join(["team add", *filter(None, words)])
+    if options.email:
+        command += f" --email {shell_quote(options.email)}"
+    return command

@@ -64,7 +64,9 @@ def find_enrollments(agent: Agent, pending: PendingPolicyChanges, name: str) -> 
     return [found for found in named if found.key and is_by_invitation(found, agent.state)]
 
 
-def await_enrollments(agent: Agent, options: InvitationOptions, command: str) -> list[Enrollment]:
+def await_enrollments(
+    agent: Agent, options: InvitationOptions, command: str, email: str = ""
+) -> list[Enrollment]:
     """Return the person's enrollments, after inviting the person and waiting for them if necessary.
 
     If the person has not joined by the end of the wait, this reports that, and returns an empty list. Without
@@ -72,6 +74,7 @@ def await_enrollments(agent: Agent, options: InvitationOptions, command: str) ->
 
     Args:
         command: The arguments with which the user can continue later.
+        email: A newcomer's address, which only a new invitation can carry.
     """
     name, screen, pending = options.name, open_screen(as_json=options.json), agent.transport.get_pending()
     if not options.new_invitation and (enrollments := find_enrollments(agent, pending, name)):
@@ -84,9 +87,11 @@ def await_enrollments(agent: Agent, options: InvitationOptions, command: str) ->
 
     line = voucher = None
     if options.new_invitation or name not in pending.invited:
-        line, voucher = _invite(agent, screen, options)
+        line, voucher = _invite(agent, screen, options, email)
     else:
         screen.say(Severity.WAITING, f"{name} has an invitation, but has not joined yet.")
+        if email:
+            screen.add("To add or correct the email address, create a new invitation.")
         screen.command("If it was lost, create a new one:", agent.home.command(f"{command} --new-invitation"))
     proposals.draw_competing(agent, screen, proposals.find_competing(agent, pending))
     if options.is_interactive:
@@ -114,7 +119,7 @@ def _poll(agent: Agent, name: str, voucher: Key | None) -> list[Enrollment]:
     return []
 
 
-def _invite(agent: Agent, screen: Screen, options: InvitationOptions) -> tuple[str, Key]:
+def _invite(agent: Agent, screen: Screen, options: InvitationOptions, email: str) -> tuple[str, Key]:
     """Register and display a new invitation, and return its line and its public key."""
     name = options.name
     state = agent.sync()
@@ -125,12 +130,12 @@ def _invite(agent: Agent, screen: Screen, options: InvitationOptions) -> tuple[s
         check_installed({"segno": "segno"}, "The option --phone")
         from signer_agent.team.phone_invitation import draw_link, link_of
 
-        agent.transport.create_invitation(name, invitation.code, options.phone)
+        agent.transport.create_invitation(name, invitation.code, options.phone, email)
         link = link_of(invitation, options.phone)
         draw_link(screen, link, name, with_qr_code=sys.stdout.isatty() and not options.json)
         return link, Key.of(invitation.key.public)
 
-    agent.transport.create_invitation(name, invitation.code)
+    agent.transport.create_invitation(name, invitation.code, None, email)
     line = write_invitation(invitation, state, agent.settings.name)
     screen.say(
         Severity.WAITING, f"Send {name} this invitation yourself, in a private message. It works once."

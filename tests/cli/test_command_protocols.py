@@ -12,6 +12,7 @@ import auditor.query_command
 import coordinator.commands.backup_command
 import coordinator.commands.demo.command
 import coordinator.commands.doctor_checks
+import coordinator.commands.email_command
 import coordinator.commands.init_command
 import coordinator.commands.invite_command
 import coordinator.commands.restore_command
@@ -76,6 +77,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(coordinator.commands.backup_command),
         command(coordinator.commands.init_command),
         command(coordinator.commands.invite_command),
+        command(coordinator.commands.email_command),
         command(coordinator.commands.restore_command),
         command(coordinator.commands.rotate_key_command),
         command(coordinator.commands.run_command),

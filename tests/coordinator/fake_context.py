@@ -19,6 +19,7 @@ class FakeContext:
     def __init__(self, org: InMemoryOrg) -> None:
         self.org, self.is_serving = org, True
         self.proposed, self.has_room, self.has_running_upload = list[Proposal](), True, False
+        self.stored_addresses = dict[str, str]()
         self.values, self.problems = dict[str, bytes](), dict[str, str]()
 
     def now(self) -> datetime:
@@ -33,6 +34,9 @@ class FakeContext:
 
     def proposals(self) -> Sequence[Proposal]:
         return self.proposed
+
+    def addresses(self) -> Mapping[str, str]:
+        return self.stored_addresses
 
     def is_uploading(self, _: object) -> bool:
         return self.has_running_upload

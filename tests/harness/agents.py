@@ -18,6 +18,7 @@ from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKe
 from quorumseal.replay.log_state import append_entry, start_log
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.rpc.transport import (
     ArtifactChunk,
     LogPage,
@@ -152,8 +153,11 @@ class FakeTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self.proposals.append(proposal)
 
-    def create_invitation(self, _name: str, _key: object, _page: str | None = None) -> None:
+    def create_invitation(self, _name: str, _key: object, _page: str | None = None, _email: str = "") -> None:
         self._count("invite")
+
+    def get_notification_status(self) -> NotificationStatus:
+        raise QuorumsealError("service.unknown")
 
     def enroll(self, _enrollment: Envelope) -> None:
         self._count("enroll")

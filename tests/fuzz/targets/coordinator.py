@@ -289,6 +289,7 @@ def calls() -> Iterator[bytes]:
         ("GetPolicy", b"{}"),
         *(("SubmitProposal", proposed + proposal % by) for by in (b"alice", b"alice bob")),
         ("GetPendingChanges", b"{}"),
+        ("GetNotificationStatus", b"{}"),
         (
             "CreateInvitation",
             b'{"name":"zoe","secret":"%b"}' % b64encode(bytes(range(CODE_BYTES))),

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Stores the members' email addresses, which do not belong in the public policy.
+
+A thief with one administrator's laptop could hide a veto window by redirecting someone's email. Therefore:
+
+* Only the operator can change an address, or give one to an existing member.
+* A newcomer's address is part of their invitation, and is stored only once a policy lists the keys that were
+  enrolled with that invitation. A thief cannot plant an address for someone who will join later.
+"""
+
+from typing import Final
+
+from coordinator.membership.members import MemberDirectory, keys_of
+from coordinator.membership.store import EnrollmentCredential
+from coordinator.storage.storage import Transaction
+from quorumseal.errors import require
+
+_KIND: Final = "email address"
+
+
+def read_addresses(transaction: Transaction) -> dict[str, str]:
+    """Return the stored addresses by name."""
+    return {name: address.decode() for name, address in transaction.kv_items(_KIND).items()}
+
+
+def store_address(transaction: Transaction, name: str, address: str) -> None:
+    """Store or replace an address, or delete it if ``address`` is empty."""
+    transaction.kv_put(_KIND, name, address.encode() or None)
+
+
+def check_invited_address(
+    transaction: Transaction, members: MemberDirectory, name: str, address: str
+) -> None:
+    """Refuse an administrator's address for an existing member, or for a name that has another address."""
+    is_free = read_addresses(transaction).get(name) in (None, address)
+    require(name not in members.listed and is_free, "invitation.email", signer=name)
+
+
+def adopt_invited_address(
+    transaction: Transaction, members: MemberDirectory, invitation: EnrollmentCredential
+) -> None:
+    """Store the address of an invitation that has just ended, if a newcomer became a member through it."""
+    if invitation.email is None or invitation.name in read_addresses(transaction):
+        return
+
+    enrolled = {key.id for key in keys_of(invitation.enrollment)}
+    if enrolled and enrolled <= members.listed.get(invitation.name, frozenset()):
+        store_address(transaction, invitation.name, invitation.email)

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells people what they newly owe, according to the next steps of all unfinished releases.
+
+One policy change can interrupt a hundred requests, so each person gets one message for all their new duties.
+This module never decides who can do what, and takes all advice from ``quorumseal.terminal.duty_text``.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from coordinator.publishing.signing_facts import find_unsigned_releases
+from quorumseal.channels.notification import COMMAND_INDENT, Notification
+from quorumseal.frozen import Frozen, replace
+from quorumseal.messages.duties import explain_duty
+from quorumseal.record.next_steps import NextStep, PendingAction
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.record.unfinished import find_unfinished_versions
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.terminal.duty_text import find_command
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.summary_line import Viewer
+
+_ANNOUNCED_SEPARATELY: Final = (
+    PendingAction.DECIDE,
+    PendingAction.VETO,
+    PendingAction.WITNESS,
+    PendingAction.REPORT,
+)
+"""These steps have messages of their own, with deadlines, reminders, or links for phones."""
+_DELAYS: Final = {
+    PendingAction.RERUN_JOB: timedelta(minutes=1),
+    PendingAction.ATTEND_HOLDER: timedelta(minutes=1),
+}
+"""The time in which the coordinator can resume a CI job's request, or a holder can restart, unannounced."""
+_URGENT: Final = (PendingAction.ESCALATE_AGAIN, PendingAction.REVOKE, PendingAction.HOLD)
+_MAX_LISTED_DUTIES: Final = 10
+
+
+class Duty(Frozen):
+    """One step of a release, in the words for one recipient."""
+
+    recipient: str
+    release: str
+    step: NextStep
+    explanation: str
+    command: str
+
+    @property
+    def identity(self) -> str:
+        """A text that changes only if the recipient has to be told again."""
+        holders = " ".join(holder.name for holder in self.step.holders)
+        return f"{self.recipient} {self.step.action} {self.step.request} {holders} {self.command}"
+
+    @property
+    def delay(self) -> timedelta:
+        """How long the duty must have existed before it is announced."""
+        return _DELAYS.get(self.step.action, timedelta(0))
+
+
+def list_unfinished_releases(
+    get_value: Callable[[str, str], bytes | None], state: LogState, history: LogHistory, *, at: datetime
+) -> list[str]:
+    """Return each ``PRODUCT@VERSION`` for which anyone may have a duty."""
+    releases = {
+        f"{product}@{version}" for product, version in find_unfinished_versions(state, history, at=at)
+    }
+    return sorted(releases.union(find_unsigned_releases(get_value, history)))
+
+
+def assign_duties(record: ReleaseRecord, state: LogState, reaches: Callable[[str], bool]) -> Iterator[Duty]:
+    """Yield each owed step for its signers, or for the administrators if no signer can be notified."""
+    for step in _owed_steps(record):
+        recipients = set(filter(reaches, step.signers)) or state.root.persons
+        for name in sorted(recipients):
+            viewer = Viewer(name=name)
+            if suggestion := find_command(step, record, viewer):
+                label, command = suggestion
+                yield Duty(
+                    recipient=name,
+                    release=f"{record.product}@{record.version}",
+                    step=step,
+                    explanation=f"{explain_duty(step, record, viewer)}\n{label}",
+                    command=command,
+                )
+
+
+def _owed_steps(record: ReleaseRecord) -> Iterator[NextStep]:
+    for step in record.next_steps:
+        if step.is_optional or not step.signers or step.action in _ANNOUNCED_SEPARATELY:
+            continue
+
+        if step.holders:
+            # Each holder has its own operator, and may need a different command.
+            for holder in step.holders:
+                yield replace(step, signers=(holder.name,), holders=(holder,))
+        else:
+            yield step
+
+
+def summarize_duties(duties: Sequence[Duty], *, since: datetime) -> Notification:
+    """Return one message for some duties of one recipient, the newest of which was found at ``since``."""
+    # Several requests can lead to the same advice, such as the holds of two people.
+    distinct = {(duty.explanation, duty.command): duty for duty in duties}.values()
+    ordered = sorted(distinct, key=lambda duty: list(PendingAction).index(duty.step.action), reverse=True)
+    first = ordered[0]
+    releases = list(dict.fromkeys(duty.release.replace("@", " ") for duty in ordered))
+
+    if len(ordered) == 1:
+        paragraphs = [first.explanation]
+        command = first.command
+    else:
+        listed = ordered[:_MAX_LISTED_DUTIES]
+        paragraphs = [f"You have {len(ordered)} new tasks for {names_text(releases)}."]
+        paragraphs += [f"{duty.explanation}\n{COMMAND_INDENT}{duty.command}" for duty in listed]
+        paragraphs.append("To see everything that is waiting:")
+        command = "quorumseal list"
+
+    headline = "Urgent action needed" if first.step.action in _URGENT else "Action needed"
+    scope = releases[0] if len(releases) == 1 else f"{len(releases)} releases"
+    return Notification(
+        kind="duties",
+        about=" ".join([str(since), *(duty.identity for duty in duties)]),
+        at=since,
+        to=frozenset({first.recipient}),
+        subject=f"{headline}: {scope}",
+        paragraphs=tuple(paragraphs),
+        command=command,
+    )
