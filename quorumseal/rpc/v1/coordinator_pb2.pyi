@@ -1169,6 +1169,57 @@ class GetPendingChangesResponse(_message.Message):
 Global___GetPendingChangesResponse: _TypeAlias = GetPendingChangesResponse  # noqa: Y015
 
 @_typing.final
+class GetNotificationStatusRequest(_message.Message):
+    """The input of GetNotificationStatus."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GetNotificationStatusRequest: _TypeAlias = GetNotificationStatusRequest  # noqa: Y015
+
+@_typing.final
+class GetNotificationStatusResponse(_message.Message):
+    """The result of GetNotificationStatus."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    REACHABLE_NAMES_FIELD_NUMBER: _builtins.int
+    REFUSED_NAMES_FIELD_NUMBER: _builtins.int
+    IS_CHANNEL_DOWN_FIELD_NUMBER: _builtins.int
+    is_channel_down: _builtins.bool
+    """True if a mail server or another receiver was unavailable at the latest attempt."""
+    @_builtins.property
+    def reachable_names(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The members who have a channel that is not known to fail for them."""
+
+    @_builtins.property
+    def refused_names(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The members whose latest message was refused, for example because their address is wrong."""
+
+    def __init__(
+        self,
+        *,
+        reachable_names: _abc.Iterable[_builtins.str] | None = ...,
+        refused_names: _abc.Iterable[_builtins.str] | None = ...,
+        is_channel_down: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["is_channel_down", b"is_channel_down", "reachable_names", b"reachable_names", "refused_names", b"refused_names"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___GetNotificationStatusResponse: _TypeAlias = GetNotificationStatusResponse  # noqa: Y015
+
+@_typing.final
 class CreateInvitationRequest(_message.Message):
     """The input of CreateInvitation."""
 
@@ -1177,6 +1228,7 @@ class CreateInvitationRequest(_message.Message):
     NAME_FIELD_NUMBER: _builtins.int
     SECRET_FIELD_NUMBER: _builtins.int
     APPROVAL_PAGE_FIELD_NUMBER: _builtins.int
+    EMAIL_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """The name of the signer who is invited."""
     secret: _builtins.bytes
@@ -1187,16 +1239,21 @@ class CreateInvitationRequest(_message.Message):
     """The origin of the approval page, such as https://approve.acme.example. If it is set, the invitation can
     enroll only a passkey for that page.
     """
+    email: _builtins.str
+    """A newcomer's email address, which takes effect when a policy lists the keys that this invitation enrolls.
+    It is refused for an existing member, and for a name that has another address.
+    """
     def __init__(
         self,
         *,
         name: _builtins.str = ...,
         secret: _builtins.bytes = ...,
         approval_page: _builtins.str = ...,
+        email: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["approval_page", b"approval_page", "name", b"name", "secret", b"secret"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["approval_page", b"approval_page", "email", b"email", "name", b"name", "secret", b"secret"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
