@@ -63,7 +63,7 @@ def examine_notifications(
 
     message = f"{names_text(missed)} would not be notified of requests or emergencies"
     if mail_channels:
-        command = settings.directory.command(f"coordinator email {missed[0]}=ADDRESS")
+        command = settings.directory.command("coordinator email NAME=ADDRESS")
         yield warning(message, "To add an address", command)
     else:
         yield warning(message, "Add them to a channel in coordinator.toml, and restart the coordinator.")

@@ -250,7 +250,10 @@ class ChannelDispatcher:
 
         if self._unread_releases:
             return now
-        self._send_duties(self._collected_duties, state, now)
+
+        # The next collection retries a failure, so that one wrong address does not delay the others' duties.
+        with reporting(self._context, SERVICE, f"new duties by {self._name}"):
+            self._send_duties(self._collected_duties, state, now)
         return now + RECHECK_INTERVAL
 
     def _send_duties(self, duties: Sequence[Duty], state: LogState, now: datetime) -> None:

@@ -28,7 +28,7 @@ from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.termination import with_signed_end
-from quorumseal.rules.work import find_abandoned_work
+from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
 from quorumseal.statements.notes import GoAhead, Unreadable
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.duty_text import command_text
@@ -181,7 +181,7 @@ class ReleaseEvents:
 
     def _draw_approved(self) -> Iterator[Notification]:
         record, main = self._record, self._main
-        is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
+        is_in_doubt = has_unfinished_stop(self._ceremony.request, self._state, self._history, at=record.as_of)
         since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
         committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
         holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)

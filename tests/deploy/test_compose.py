@@ -62,7 +62,7 @@ class Server:
 
     def check_healthy(self) -> None:
         self.lab.wait_for("docker ps --filter health=healthy | grep quorumseal-coordinator-1", seconds=90)
-        assert "No problems were found" in self.follow(DEPLOY, "quorumseal doctor")
+        assert "has 1 warning" in self.follow(DEPLOY, "quorumseal doctor")
 
     def read_version(self) -> str:
         return self.run("docker compose exec coordinator quorumseal --version")

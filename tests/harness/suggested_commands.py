@@ -19,8 +19,10 @@ from quorumseal.cli.main import make_parser
 from quorumseal.errors import UserFacingError
 
 PLACEHOLDERS: Final = {
+    "LINE": "sec-1:" + "A" * 128,
     "DATE": "2027-01-04",
     "ID": "0123456789ab",
+    "NAME=ADDRESS": "alice=alice@acme.example",
     "NAME": "alice",
     "NUMBER": "583231",
     "PRODUCT": "widget",

@@ -20,6 +20,8 @@ from tests.harness.operator_cli import (
     settings,
 )
 
+NO_CHANNEL = "Nobody is notified of requests or emergencies"
+
 
 def complaints(*, exit_code: int) -> list[str]:
     found = run_operator_command("doctor --json", exit_code=exit_code).json
@@ -35,8 +37,8 @@ def complaints(*, exit_code: int) -> list[str]:
 def test_doctor_passes_only_while_the_coordinator_is_running() -> None:
     set_up_with_log()
     with running(settings()):
-        assert complaints(exit_code=0) == []
-    assert complaints(exit_code=3) == ["The coordinator is not running"]
+        assert complaints(exit_code=0) == [NO_CHANNEL]
+    assert complaints(exit_code=3) == [NO_CHANNEL, "The coordinator is not running"]
     Path(DIRECTORY).rename("elsewhere")
     assert run_operator_command("doctor --data-dir elsewhere", exit_code=3).out.endswith(
         "coordinator run --data-dir elsewhere\n"
@@ -90,7 +92,8 @@ def test_doctor_warns_if_the_public_address_is_unreachable() -> None:
     change_setting(settings().directory, "address", "127.0.0.1:1")
     with running(settings()):
         assert complaints(exit_code=0) == [
-            "127.0.0.1:1 is not reachable from this computer: Connection refused"
+            NO_CHANNEL,
+            "127.0.0.1:1 is not reachable from this computer: Connection refused",
         ]
 
 

@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --holder --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -426,6 +426,8 @@ complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -s h -l hel
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l product -x -d 'a product that you release (repeatable)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l signer -x -d 'an initial signer and their comma-separated roles (repeatable)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l policy -xka "(__fish_complete_path (commandline -ct))" -d 'use this policy instead of --product and --signer'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l holder -x -d 'a server for one share of a threshold key (repeatable)'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l holders-as-witnesses -d 'make the holders the only witnesses, and require a majority'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l url -x -d 'your web server (https://releases.acme.example)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l dashboard -x -d 'a port or Unix socket (127.0.0.1:7446)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l job -x -d 'the CI job'"'"'s repository (github.com/acme/widget=456789)'
