@@ -2135,6 +2135,107 @@ func (x *GetPendingChangesResponse) GetInvitedNames() []string {
 	return nil
 }
 
+// The input of GetNotificationStatus.
+type GetNotificationStatusRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetNotificationStatusRequest) Reset() {
+	*x = GetNotificationStatusRequest{}
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetNotificationStatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetNotificationStatusRequest) ProtoMessage() {}
+
+func (x *GetNotificationStatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetNotificationStatusRequest.ProtoReflect.Descriptor instead.
+func (*GetNotificationStatusRequest) Descriptor() ([]byte, []int) {
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{36}
+}
+
+// The result of GetNotificationStatus.
+type GetNotificationStatusResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The members who have a channel that is not known to fail for them.
+	ReachableNames []string `protobuf:"bytes,1,rep,name=reachable_names,json=reachableNames,proto3" json:"reachable_names,omitempty"`
+	// The members whose latest message was refused, for example because their address is wrong.
+	RefusedNames []string `protobuf:"bytes,2,rep,name=refused_names,json=refusedNames,proto3" json:"refused_names,omitempty"`
+	// True if a mail server or another receiver was unavailable at the latest attempt.
+	IsChannelDown bool `protobuf:"varint,3,opt,name=is_channel_down,json=isChannelDown,proto3" json:"is_channel_down,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetNotificationStatusResponse) Reset() {
+	*x = GetNotificationStatusResponse{}
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetNotificationStatusResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetNotificationStatusResponse) ProtoMessage() {}
+
+func (x *GetNotificationStatusResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetNotificationStatusResponse.ProtoReflect.Descriptor instead.
+func (*GetNotificationStatusResponse) Descriptor() ([]byte, []int) {
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *GetNotificationStatusResponse) GetReachableNames() []string {
+	if x != nil {
+		return x.ReachableNames
+	}
+	return nil
+}
+
+func (x *GetNotificationStatusResponse) GetRefusedNames() []string {
+	if x != nil {
+		return x.RefusedNames
+	}
+	return nil
+}
+
+func (x *GetNotificationStatusResponse) GetIsChannelDown() bool {
+	if x != nil {
+		return x.IsChannelDown
+	}
+	return false
+}
+
 // The input of CreateInvitation.
 type CreateInvitationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2145,14 +2246,17 @@ type CreateInvitationRequest struct {
 	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	// The origin of the approval page, such as https://approve.acme.example. If it is set, the invitation can
 	// enroll only a passkey for that page.
-	ApprovalPage  string `protobuf:"bytes,3,opt,name=approval_page,json=approvalPage,proto3" json:"approval_page,omitempty"`
+	ApprovalPage string `protobuf:"bytes,3,opt,name=approval_page,json=approvalPage,proto3" json:"approval_page,omitempty"`
+	// A newcomer's email address, which takes effect when a policy lists the keys that this invitation enrolls.
+	// It is refused for an existing member, and for a name that has another address.
+	Email         string `protobuf:"bytes,4,opt,name=email,proto3" json:"email,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateInvitationRequest) Reset() {
 	*x = CreateInvitationRequest{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2268,7 @@ func (x *CreateInvitationRequest) String() string {
 func (*CreateInvitationRequest) ProtoMessage() {}
 
 func (x *CreateInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2281,7 @@ func (x *CreateInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInvitationRequest.ProtoReflect.Descriptor instead.
 func (*CreateInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{36}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CreateInvitationRequest) GetName() string {
@@ -2201,6 +2305,13 @@ func (x *CreateInvitationRequest) GetApprovalPage() string {
 	return ""
 }
 
+func (x *CreateInvitationRequest) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
 // The result of CreateInvitation. It is empty, so that no part of an invitation comes from the coordinator.
 type CreateInvitationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2210,7 +2321,7 @@ type CreateInvitationResponse struct {
 
 func (x *CreateInvitationResponse) Reset() {
 	*x = CreateInvitationResponse{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[37]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2333,7 @@ func (x *CreateInvitationResponse) String() string {
 func (*CreateInvitationResponse) ProtoMessage() {}
 
 func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[37]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2346,7 @@ func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInvitationResponse.ProtoReflect.Descriptor instead.
 func (*CreateInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{39}
 }
 
 // The input of GetInvitation.
@@ -2247,7 +2358,7 @@ type GetInvitationRequest struct {
 
 func (x *GetInvitationRequest) Reset() {
 	*x = GetInvitationRequest{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[38]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2370,7 @@ func (x *GetInvitationRequest) String() string {
 func (*GetInvitationRequest) ProtoMessage() {}
 
 func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[38]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2383,7 @@ func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
 func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{38}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{40}
 }
 
 // The result of GetInvitation.
@@ -2286,7 +2397,7 @@ type GetInvitationResponse struct {
 
 func (x *GetInvitationResponse) Reset() {
 	*x = GetInvitationResponse{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[39]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2409,7 @@ func (x *GetInvitationResponse) String() string {
 func (*GetInvitationResponse) ProtoMessage() {}
 
 func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[39]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2422,7 @@ func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationResponse.ProtoReflect.Descriptor instead.
 func (*GetInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{39}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetInvitationResponse) GetNeedsSigningKey() bool {
@@ -2332,7 +2443,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[40]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2455,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[40]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2468,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{40}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EnrollRequest) GetEnrollment() *Envelope {
@@ -2378,7 +2489,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[41]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2501,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[41]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2514,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{41}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EnrollResponse) GetName() string {
@@ -2452,7 +2563,7 @@ type ReleaseRecord struct {
 
 func (x *ReleaseRecord) Reset() {
 	*x = ReleaseRecord{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2575,7 @@ func (x *ReleaseRecord) String() string {
 func (*ReleaseRecord) ProtoMessage() {}
 
 func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2588,7 @@ func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleaseRecord) GetProduct() string {
@@ -2586,7 +2697,7 @@ type Envelope_Signature struct {
 
 func (x *Envelope_Signature) Reset() {
 	*x = Envelope_Signature{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2709,7 @@ func (x *Envelope_Signature) String() string {
 func (*Envelope_Signature) ProtoMessage() {}
 
 func (x *Envelope_Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2768,7 @@ type ReleaseRecord_Verdict struct {
 
 func (x *ReleaseRecord_Verdict) Reset() {
 	*x = ReleaseRecord_Verdict{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2669,7 +2780,7 @@ func (x *ReleaseRecord_Verdict) String() string {
 func (*ReleaseRecord_Verdict) ProtoMessage() {}
 
 func (x *ReleaseRecord_Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2682,7 +2793,7 @@ func (x *ReleaseRecord_Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Verdict.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Verdict) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 0}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 0}
 }
 
 func (x *ReleaseRecord_Verdict) GetState() string {
@@ -2778,7 +2889,7 @@ type ReleaseRecord_Request struct {
 
 func (x *ReleaseRecord_Request) Reset() {
 	*x = ReleaseRecord_Request{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2901,7 @@ func (x *ReleaseRecord_Request) String() string {
 func (*ReleaseRecord_Request) ProtoMessage() {}
 
 func (x *ReleaseRecord_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2914,7 @@ func (x *ReleaseRecord_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Request.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Request) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 1}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 1}
 }
 
 func (x *ReleaseRecord_Request) GetDigest() string {
@@ -2963,7 +3074,7 @@ type ReleaseRecord_Role struct {
 
 func (x *ReleaseRecord_Role) Reset() {
 	*x = ReleaseRecord_Role{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3086,7 @@ func (x *ReleaseRecord_Role) String() string {
 func (*ReleaseRecord_Role) ProtoMessage() {}
 
 func (x *ReleaseRecord_Role) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3099,7 @@ func (x *ReleaseRecord_Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Role.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Role) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 2}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 2}
 }
 
 func (x *ReleaseRecord_Role) GetRole() string {
@@ -3042,7 +3153,7 @@ type ReleaseRecord_Approval struct {
 
 func (x *ReleaseRecord_Approval) Reset() {
 	*x = ReleaseRecord_Approval{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3165,7 @@ func (x *ReleaseRecord_Approval) String() string {
 func (*ReleaseRecord_Approval) ProtoMessage() {}
 
 func (x *ReleaseRecord_Approval) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3178,7 @@ func (x *ReleaseRecord_Approval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Approval.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Approval) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 3}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 3}
 }
 
 func (x *ReleaseRecord_Approval) GetSigner() string {
@@ -3132,7 +3243,7 @@ type ReleaseRecord_KeyKind struct {
 
 func (x *ReleaseRecord_KeyKind) Reset() {
 	*x = ReleaseRecord_KeyKind{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3255,7 @@ func (x *ReleaseRecord_KeyKind) String() string {
 func (*ReleaseRecord_KeyKind) ProtoMessage() {}
 
 func (x *ReleaseRecord_KeyKind) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3157,7 +3268,7 @@ func (x *ReleaseRecord_KeyKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_KeyKind.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_KeyKind) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 4}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 4}
 }
 
 func (x *ReleaseRecord_KeyKind) GetType() string {
@@ -3191,7 +3302,7 @@ type ReleaseRecord_Finding struct {
 
 func (x *ReleaseRecord_Finding) Reset() {
 	*x = ReleaseRecord_Finding{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3314,7 @@ func (x *ReleaseRecord_Finding) String() string {
 func (*ReleaseRecord_Finding) ProtoMessage() {}
 
 func (x *ReleaseRecord_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3327,7 @@ func (x *ReleaseRecord_Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Finding.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Finding) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 5}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 5}
 }
 
 func (x *ReleaseRecord_Finding) GetCode() string {
@@ -3260,7 +3371,7 @@ type ReleaseRecord_SharedFinding struct {
 
 func (x *ReleaseRecord_SharedFinding) Reset() {
 	*x = ReleaseRecord_SharedFinding{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3383,7 @@ func (x *ReleaseRecord_SharedFinding) String() string {
 func (*ReleaseRecord_SharedFinding) ProtoMessage() {}
 
 func (x *ReleaseRecord_SharedFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3396,7 @@ func (x *ReleaseRecord_SharedFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_SharedFinding.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_SharedFinding) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 6}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 6}
 }
 
 func (x *ReleaseRecord_SharedFinding) GetFinding() *ReleaseRecord_Finding {
@@ -3325,7 +3436,7 @@ type ReleaseRecord_Event struct {
 
 func (x *ReleaseRecord_Event) Reset() {
 	*x = ReleaseRecord_Event{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3448,7 @@ func (x *ReleaseRecord_Event) String() string {
 func (*ReleaseRecord_Event) ProtoMessage() {}
 
 func (x *ReleaseRecord_Event) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3461,7 @@ func (x *ReleaseRecord_Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Event.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Event) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 7}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 7}
 }
 
 func (x *ReleaseRecord_Event) GetAt() *timestamppb.Timestamp {
@@ -3417,7 +3528,7 @@ type ReleaseRecord_File struct {
 
 func (x *ReleaseRecord_File) Reset() {
 	*x = ReleaseRecord_File{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3540,7 @@ func (x *ReleaseRecord_File) String() string {
 func (*ReleaseRecord_File) ProtoMessage() {}
 
 func (x *ReleaseRecord_File) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3553,7 @@ func (x *ReleaseRecord_File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_File.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_File) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 8}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 8}
 }
 
 func (x *ReleaseRecord_File) GetName() string {
@@ -3492,7 +3603,7 @@ type ReleaseRecord_NextStep struct {
 
 func (x *ReleaseRecord_NextStep) Reset() {
 	*x = ReleaseRecord_NextStep{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3504,7 +3615,7 @@ func (x *ReleaseRecord_NextStep) String() string {
 func (*ReleaseRecord_NextStep) ProtoMessage() {}
 
 func (x *ReleaseRecord_NextStep) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3517,7 +3628,7 @@ func (x *ReleaseRecord_NextStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_NextStep.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_NextStep) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 9}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 9}
 }
 
 func (x *ReleaseRecord_NextStep) GetSigners() []string {
@@ -3585,7 +3696,7 @@ type ReleaseRecord_Delivery struct {
 
 func (x *ReleaseRecord_Delivery) Reset() {
 	*x = ReleaseRecord_Delivery{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3708,7 @@ func (x *ReleaseRecord_Delivery) String() string {
 func (*ReleaseRecord_Delivery) ProtoMessage() {}
 
 func (x *ReleaseRecord_Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3721,7 @@ func (x *ReleaseRecord_Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Delivery.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Delivery) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{42, 10}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{44, 10}
 }
 
 func (x *ReleaseRecord_Delivery) GetTarget() string {
@@ -3806,11 +3917,17 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x19GetPendingChangesResponse\x12\x1c\n" +
 	"\tproposals\x18\x01 \x03(\fR\tproposals\x12=\n" +
 	"\venrollments\x18\x02 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\venrollments\x12#\n" +
-	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"j\n" +
+	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"\x1e\n" +
+	"\x1cGetNotificationStatusRequest\"\x95\x01\n" +
+	"\x1dGetNotificationStatusResponse\x12'\n" +
+	"\x0freachable_names\x18\x01 \x03(\tR\x0ereachableNames\x12#\n" +
+	"\rrefused_names\x18\x02 \x03(\tR\frefusedNames\x12&\n" +
+	"\x0fis_channel_down\x18\x03 \x01(\bR\risChannelDown\"\x80\x01\n" +
 	"\x17CreateInvitationRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12#\n" +
-	"\rapproval_page\x18\x03 \x01(\tR\fapprovalPage\"\x1a\n" +
+	"\rapproval_page\x18\x03 \x01(\tR\fapprovalPage\x12\x14\n" +
+	"\x05email\x18\x04 \x01(\tR\x05email\"\x1a\n" +
 	"\x18CreateInvitationResponse\"\x16\n" +
 	"\x14GetInvitationRequest\"C\n" +
 	"\x15GetInvitationResponse\x12*\n" +
@@ -3941,7 +4058,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tH\x01R\x06reason\x88\x01\x01\x12*\n" +
 	"\x02at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x02atB\v\n" +
 	"\t_locationB\t\n" +
-	"\a_reason2\xfa\x0f\n" +
+	"\a_reason2\xfb\x10\n" +
 	"\x12CoordinatorService\x12m\n" +
 	"\x0fSubmitStatement\x12).quorumseal_api.v1.SubmitStatementRequest\x1a*.quorumseal_api.v1.SubmitStatementResponse\"\x03\x90\x02\x02\x12|\n" +
 	"\x14RequestReleaseForJob\x12..quorumseal_api.v1.RequestReleaseForJobRequest\x1a/.quorumseal_api.v1.RequestReleaseForJobResponse\"\x03\x90\x02\x02\x12^\n" +
@@ -3957,7 +4074,8 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\vGetArtifact\x12%.quorumseal_api.v1.GetArtifactRequest\x1a&.quorumseal_api.v1.GetArtifactResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\tGetPolicy\x12#.quorumseal_api.v1.GetPolicyRequest\x1a$.quorumseal_api.v1.GetPolicyResponse\"\x03\x90\x02\x01\x12j\n" +
 	"\x0eSubmitProposal\x12(.quorumseal_api.v1.SubmitProposalRequest\x1a).quorumseal_api.v1.SubmitProposalResponse\"\x03\x90\x02\x02\x12s\n" +
-	"\x11GetPendingChanges\x12+.quorumseal_api.v1.GetPendingChangesRequest\x1a,.quorumseal_api.v1.GetPendingChangesResponse\"\x03\x90\x02\x01\x12p\n" +
+	"\x11GetPendingChanges\x12+.quorumseal_api.v1.GetPendingChangesRequest\x1a,.quorumseal_api.v1.GetPendingChangesResponse\"\x03\x90\x02\x01\x12\x7f\n" +
+	"\x15GetNotificationStatus\x12/.quorumseal_api.v1.GetNotificationStatusRequest\x1a0.quorumseal_api.v1.GetNotificationStatusResponse\"\x03\x90\x02\x01\x12p\n" +
 	"\x10CreateInvitation\x12*.quorumseal_api.v1.CreateInvitationRequest\x1a+.quorumseal_api.v1.CreateInvitationResponse\"\x03\x90\x02\x02\x12g\n" +
 	"\rGetInvitation\x12'.quorumseal_api.v1.GetInvitationRequest\x1a(.quorumseal_api.v1.GetInvitationResponse\"\x03\x90\x02\x01\x12R\n" +
 	"\x06Enroll\x12 .quorumseal_api.v1.EnrollRequest\x1a!.quorumseal_api.v1.EnrollResponse\"\x03\x90\x02\x02\x12m\n" +
@@ -3977,108 +4095,110 @@ func file_quorumseal_api_v1_coordinator_proto_rawDescGZIP() []byte {
 	return file_quorumseal_api_v1_coordinator_proto_rawDescData
 }
 
-var file_quorumseal_api_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_quorumseal_api_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_quorumseal_api_v1_coordinator_proto_goTypes = []any{
-	(*Envelope)(nil),                     // 0: quorumseal_api.v1.Envelope
-	(*SubmitStatementRequest)(nil),       // 1: quorumseal_api.v1.SubmitStatementRequest
-	(*SubmitStatementResponse)(nil),      // 2: quorumseal_api.v1.SubmitStatementResponse
-	(*RequestReleaseForJobRequest)(nil),  // 3: quorumseal_api.v1.RequestReleaseForJobRequest
-	(*RequestReleaseForJobResponse)(nil), // 4: quorumseal_api.v1.RequestReleaseForJobResponse
-	(*SigningTask)(nil),                  // 5: quorumseal_api.v1.SigningTask
-	(*SigningReply)(nil),                 // 6: quorumseal_api.v1.SigningReply
-	(*PollSigningTaskRequest)(nil),       // 7: quorumseal_api.v1.PollSigningTaskRequest
-	(*PollSigningTaskResponse)(nil),      // 8: quorumseal_api.v1.PollSigningTaskResponse
-	(*AwaitedHolder)(nil),                // 9: quorumseal_api.v1.AwaitedHolder
-	(*GetReleaseKeyStatusRequest)(nil),   // 10: quorumseal_api.v1.GetReleaseKeyStatusRequest
-	(*GetReleaseKeyStatusResponse)(nil),  // 11: quorumseal_api.v1.GetReleaseKeyStatusResponse
-	(*GetReleaseRequest)(nil),            // 12: quorumseal_api.v1.GetReleaseRequest
-	(*GetReleaseResponse)(nil),           // 13: quorumseal_api.v1.GetReleaseResponse
-	(*ListReleasesRequest)(nil),          // 14: quorumseal_api.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),         // 15: quorumseal_api.v1.ListReleasesResponse
-	(*ListOpenRequestsRequest)(nil),      // 16: quorumseal_api.v1.ListOpenRequestsRequest
-	(*ListOpenRequestsResponse)(nil),     // 17: quorumseal_api.v1.ListOpenRequestsResponse
-	(*GetBundleRequest)(nil),             // 18: quorumseal_api.v1.GetBundleRequest
-	(*GetBundleResponse)(nil),            // 19: quorumseal_api.v1.GetBundleResponse
-	(*ReadLogRequest)(nil),               // 20: quorumseal_api.v1.ReadLogRequest
-	(*ReadLogResponse)(nil),              // 21: quorumseal_api.v1.ReadLogResponse
-	(*SubmitCosignatureRequest)(nil),     // 22: quorumseal_api.v1.SubmitCosignatureRequest
-	(*SubmitCosignatureResponse)(nil),    // 23: quorumseal_api.v1.SubmitCosignatureResponse
-	(*BatchGetAttachmentsRequest)(nil),   // 24: quorumseal_api.v1.BatchGetAttachmentsRequest
-	(*BatchGetAttachmentsResponse)(nil),  // 25: quorumseal_api.v1.BatchGetAttachmentsResponse
-	(*PutArtifactRequest)(nil),           // 26: quorumseal_api.v1.PutArtifactRequest
-	(*PutArtifactResponse)(nil),          // 27: quorumseal_api.v1.PutArtifactResponse
-	(*GetArtifactRequest)(nil),           // 28: quorumseal_api.v1.GetArtifactRequest
-	(*GetArtifactResponse)(nil),          // 29: quorumseal_api.v1.GetArtifactResponse
-	(*GetPolicyRequest)(nil),             // 30: quorumseal_api.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),            // 31: quorumseal_api.v1.GetPolicyResponse
-	(*SubmitProposalRequest)(nil),        // 32: quorumseal_api.v1.SubmitProposalRequest
-	(*SubmitProposalResponse)(nil),       // 33: quorumseal_api.v1.SubmitProposalResponse
-	(*GetPendingChangesRequest)(nil),     // 34: quorumseal_api.v1.GetPendingChangesRequest
-	(*GetPendingChangesResponse)(nil),    // 35: quorumseal_api.v1.GetPendingChangesResponse
-	(*CreateInvitationRequest)(nil),      // 36: quorumseal_api.v1.CreateInvitationRequest
-	(*CreateInvitationResponse)(nil),     // 37: quorumseal_api.v1.CreateInvitationResponse
-	(*GetInvitationRequest)(nil),         // 38: quorumseal_api.v1.GetInvitationRequest
-	(*GetInvitationResponse)(nil),        // 39: quorumseal_api.v1.GetInvitationResponse
-	(*EnrollRequest)(nil),                // 40: quorumseal_api.v1.EnrollRequest
-	(*EnrollResponse)(nil),               // 41: quorumseal_api.v1.EnrollResponse
-	(*ReleaseRecord)(nil),                // 42: quorumseal_api.v1.ReleaseRecord
-	(*Envelope_Signature)(nil),           // 43: quorumseal_api.v1.Envelope.Signature
-	nil,                                  // 44: quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
-	nil,                                  // 45: quorumseal_api.v1.GetReleaseKeyStatusResponse.CertificateSignaturesEntry
-	(*ReleaseRecord_Verdict)(nil),        // 46: quorumseal_api.v1.ReleaseRecord.Verdict
-	(*ReleaseRecord_Request)(nil),        // 47: quorumseal_api.v1.ReleaseRecord.Request
-	(*ReleaseRecord_Role)(nil),           // 48: quorumseal_api.v1.ReleaseRecord.Role
-	(*ReleaseRecord_Approval)(nil),       // 49: quorumseal_api.v1.ReleaseRecord.Approval
-	(*ReleaseRecord_KeyKind)(nil),        // 50: quorumseal_api.v1.ReleaseRecord.KeyKind
-	(*ReleaseRecord_Finding)(nil),        // 51: quorumseal_api.v1.ReleaseRecord.Finding
-	(*ReleaseRecord_SharedFinding)(nil),  // 52: quorumseal_api.v1.ReleaseRecord.SharedFinding
-	(*ReleaseRecord_Event)(nil),          // 53: quorumseal_api.v1.ReleaseRecord.Event
-	(*ReleaseRecord_File)(nil),           // 54: quorumseal_api.v1.ReleaseRecord.File
-	(*ReleaseRecord_NextStep)(nil),       // 55: quorumseal_api.v1.ReleaseRecord.NextStep
-	(*ReleaseRecord_Delivery)(nil),       // 56: quorumseal_api.v1.ReleaseRecord.Delivery
-	(*durationpb.Duration)(nil),          // 57: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),        // 58: google.protobuf.Timestamp
+	(*Envelope)(nil),                      // 0: quorumseal_api.v1.Envelope
+	(*SubmitStatementRequest)(nil),        // 1: quorumseal_api.v1.SubmitStatementRequest
+	(*SubmitStatementResponse)(nil),       // 2: quorumseal_api.v1.SubmitStatementResponse
+	(*RequestReleaseForJobRequest)(nil),   // 3: quorumseal_api.v1.RequestReleaseForJobRequest
+	(*RequestReleaseForJobResponse)(nil),  // 4: quorumseal_api.v1.RequestReleaseForJobResponse
+	(*SigningTask)(nil),                   // 5: quorumseal_api.v1.SigningTask
+	(*SigningReply)(nil),                  // 6: quorumseal_api.v1.SigningReply
+	(*PollSigningTaskRequest)(nil),        // 7: quorumseal_api.v1.PollSigningTaskRequest
+	(*PollSigningTaskResponse)(nil),       // 8: quorumseal_api.v1.PollSigningTaskResponse
+	(*AwaitedHolder)(nil),                 // 9: quorumseal_api.v1.AwaitedHolder
+	(*GetReleaseKeyStatusRequest)(nil),    // 10: quorumseal_api.v1.GetReleaseKeyStatusRequest
+	(*GetReleaseKeyStatusResponse)(nil),   // 11: quorumseal_api.v1.GetReleaseKeyStatusResponse
+	(*GetReleaseRequest)(nil),             // 12: quorumseal_api.v1.GetReleaseRequest
+	(*GetReleaseResponse)(nil),            // 13: quorumseal_api.v1.GetReleaseResponse
+	(*ListReleasesRequest)(nil),           // 14: quorumseal_api.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),          // 15: quorumseal_api.v1.ListReleasesResponse
+	(*ListOpenRequestsRequest)(nil),       // 16: quorumseal_api.v1.ListOpenRequestsRequest
+	(*ListOpenRequestsResponse)(nil),      // 17: quorumseal_api.v1.ListOpenRequestsResponse
+	(*GetBundleRequest)(nil),              // 18: quorumseal_api.v1.GetBundleRequest
+	(*GetBundleResponse)(nil),             // 19: quorumseal_api.v1.GetBundleResponse
+	(*ReadLogRequest)(nil),                // 20: quorumseal_api.v1.ReadLogRequest
+	(*ReadLogResponse)(nil),               // 21: quorumseal_api.v1.ReadLogResponse
+	(*SubmitCosignatureRequest)(nil),      // 22: quorumseal_api.v1.SubmitCosignatureRequest
+	(*SubmitCosignatureResponse)(nil),     // 23: quorumseal_api.v1.SubmitCosignatureResponse
+	(*BatchGetAttachmentsRequest)(nil),    // 24: quorumseal_api.v1.BatchGetAttachmentsRequest
+	(*BatchGetAttachmentsResponse)(nil),   // 25: quorumseal_api.v1.BatchGetAttachmentsResponse
+	(*PutArtifactRequest)(nil),            // 26: quorumseal_api.v1.PutArtifactRequest
+	(*PutArtifactResponse)(nil),           // 27: quorumseal_api.v1.PutArtifactResponse
+	(*GetArtifactRequest)(nil),            // 28: quorumseal_api.v1.GetArtifactRequest
+	(*GetArtifactResponse)(nil),           // 29: quorumseal_api.v1.GetArtifactResponse
+	(*GetPolicyRequest)(nil),              // 30: quorumseal_api.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),             // 31: quorumseal_api.v1.GetPolicyResponse
+	(*SubmitProposalRequest)(nil),         // 32: quorumseal_api.v1.SubmitProposalRequest
+	(*SubmitProposalResponse)(nil),        // 33: quorumseal_api.v1.SubmitProposalResponse
+	(*GetPendingChangesRequest)(nil),      // 34: quorumseal_api.v1.GetPendingChangesRequest
+	(*GetPendingChangesResponse)(nil),     // 35: quorumseal_api.v1.GetPendingChangesResponse
+	(*GetNotificationStatusRequest)(nil),  // 36: quorumseal_api.v1.GetNotificationStatusRequest
+	(*GetNotificationStatusResponse)(nil), // 37: quorumseal_api.v1.GetNotificationStatusResponse
+	(*CreateInvitationRequest)(nil),       // 38: quorumseal_api.v1.CreateInvitationRequest
+	(*CreateInvitationResponse)(nil),      // 39: quorumseal_api.v1.CreateInvitationResponse
+	(*GetInvitationRequest)(nil),          // 40: quorumseal_api.v1.GetInvitationRequest
+	(*GetInvitationResponse)(nil),         // 41: quorumseal_api.v1.GetInvitationResponse
+	(*EnrollRequest)(nil),                 // 42: quorumseal_api.v1.EnrollRequest
+	(*EnrollResponse)(nil),                // 43: quorumseal_api.v1.EnrollResponse
+	(*ReleaseRecord)(nil),                 // 44: quorumseal_api.v1.ReleaseRecord
+	(*Envelope_Signature)(nil),            // 45: quorumseal_api.v1.Envelope.Signature
+	nil,                                   // 46: quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
+	nil,                                   // 47: quorumseal_api.v1.GetReleaseKeyStatusResponse.CertificateSignaturesEntry
+	(*ReleaseRecord_Verdict)(nil),         // 48: quorumseal_api.v1.ReleaseRecord.Verdict
+	(*ReleaseRecord_Request)(nil),         // 49: quorumseal_api.v1.ReleaseRecord.Request
+	(*ReleaseRecord_Role)(nil),            // 50: quorumseal_api.v1.ReleaseRecord.Role
+	(*ReleaseRecord_Approval)(nil),        // 51: quorumseal_api.v1.ReleaseRecord.Approval
+	(*ReleaseRecord_KeyKind)(nil),         // 52: quorumseal_api.v1.ReleaseRecord.KeyKind
+	(*ReleaseRecord_Finding)(nil),         // 53: quorumseal_api.v1.ReleaseRecord.Finding
+	(*ReleaseRecord_SharedFinding)(nil),   // 54: quorumseal_api.v1.ReleaseRecord.SharedFinding
+	(*ReleaseRecord_Event)(nil),           // 55: quorumseal_api.v1.ReleaseRecord.Event
+	(*ReleaseRecord_File)(nil),            // 56: quorumseal_api.v1.ReleaseRecord.File
+	(*ReleaseRecord_NextStep)(nil),        // 57: quorumseal_api.v1.ReleaseRecord.NextStep
+	(*ReleaseRecord_Delivery)(nil),        // 58: quorumseal_api.v1.ReleaseRecord.Delivery
+	(*durationpb.Duration)(nil),           // 59: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),         // 60: google.protobuf.Timestamp
 }
 var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
-	43, // 0: quorumseal_api.v1.Envelope.signatures:type_name -> quorumseal_api.v1.Envelope.Signature
+	45, // 0: quorumseal_api.v1.Envelope.signatures:type_name -> quorumseal_api.v1.Envelope.Signature
 	0,  // 1: quorumseal_api.v1.SubmitStatementRequest.statement:type_name -> quorumseal_api.v1.Envelope
-	44, // 2: quorumseal_api.v1.RequestReleaseForJobRequest.evidence:type_name -> quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
+	46, // 2: quorumseal_api.v1.RequestReleaseForJobRequest.evidence:type_name -> quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
 	6,  // 3: quorumseal_api.v1.PollSigningTaskRequest.reply:type_name -> quorumseal_api.v1.SigningReply
 	5,  // 4: quorumseal_api.v1.PollSigningTaskResponse.task:type_name -> quorumseal_api.v1.SigningTask
 	0,  // 5: quorumseal_api.v1.GetReleaseKeyStatusResponse.policy_receipts:type_name -> quorumseal_api.v1.Envelope
-	45, // 6: quorumseal_api.v1.GetReleaseKeyStatusResponse.certificate_signatures:type_name -> quorumseal_api.v1.GetReleaseKeyStatusResponse.CertificateSignaturesEntry
+	47, // 6: quorumseal_api.v1.GetReleaseKeyStatusResponse.certificate_signatures:type_name -> quorumseal_api.v1.GetReleaseKeyStatusResponse.CertificateSignaturesEntry
 	9,  // 7: quorumseal_api.v1.GetReleaseKeyStatusResponse.awaited_holders:type_name -> quorumseal_api.v1.AwaitedHolder
-	42, // 8: quorumseal_api.v1.GetReleaseResponse.release:type_name -> quorumseal_api.v1.ReleaseRecord
-	42, // 9: quorumseal_api.v1.ListReleasesResponse.releases:type_name -> quorumseal_api.v1.ReleaseRecord
+	44, // 8: quorumseal_api.v1.GetReleaseResponse.release:type_name -> quorumseal_api.v1.ReleaseRecord
+	44, // 9: quorumseal_api.v1.ListReleasesResponse.releases:type_name -> quorumseal_api.v1.ReleaseRecord
 	0,  // 10: quorumseal_api.v1.ListOpenRequestsResponse.requests:type_name -> quorumseal_api.v1.Envelope
-	57, // 11: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
+	59, // 11: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
 	0,  // 12: quorumseal_api.v1.GetPolicyResponse.roots:type_name -> quorumseal_api.v1.Envelope
 	0,  // 13: quorumseal_api.v1.GetPolicyResponse.policy:type_name -> quorumseal_api.v1.Envelope
 	0,  // 14: quorumseal_api.v1.GetPendingChangesResponse.enrollments:type_name -> quorumseal_api.v1.Envelope
 	0,  // 15: quorumseal_api.v1.EnrollRequest.enrollment:type_name -> quorumseal_api.v1.Envelope
-	58, // 16: quorumseal_api.v1.ReleaseRecord.as_of:type_name -> google.protobuf.Timestamp
-	46, // 17: quorumseal_api.v1.ReleaseRecord.verdict:type_name -> quorumseal_api.v1.ReleaseRecord.Verdict
-	47, // 18: quorumseal_api.v1.ReleaseRecord.requests:type_name -> quorumseal_api.v1.ReleaseRecord.Request
-	52, // 19: quorumseal_api.v1.ReleaseRecord.findings:type_name -> quorumseal_api.v1.ReleaseRecord.SharedFinding
-	53, // 20: quorumseal_api.v1.ReleaseRecord.timeline:type_name -> quorumseal_api.v1.ReleaseRecord.Event
-	54, // 21: quorumseal_api.v1.ReleaseRecord.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	54, // 22: quorumseal_api.v1.ReleaseRecord.evidence:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	55, // 23: quorumseal_api.v1.ReleaseRecord.next_steps:type_name -> quorumseal_api.v1.ReleaseRecord.NextStep
-	56, // 24: quorumseal_api.v1.ReleaseRecord.deliveries:type_name -> quorumseal_api.v1.ReleaseRecord.Delivery
-	58, // 25: quorumseal_api.v1.ReleaseRecord.Verdict.until:type_name -> google.protobuf.Timestamp
-	54, // 26: quorumseal_api.v1.ReleaseRecord.Request.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	58, // 27: quorumseal_api.v1.ReleaseRecord.Request.deadline:type_name -> google.protobuf.Timestamp
-	58, // 28: quorumseal_api.v1.ReleaseRecord.Request.veto_deadline:type_name -> google.protobuf.Timestamp
-	48, // 29: quorumseal_api.v1.ReleaseRecord.Request.roles:type_name -> quorumseal_api.v1.ReleaseRecord.Role
-	58, // 30: quorumseal_api.v1.ReleaseRecord.Request.requested_at:type_name -> google.protobuf.Timestamp
-	58, // 31: quorumseal_api.v1.ReleaseRecord.Request.ended_at:type_name -> google.protobuf.Timestamp
-	49, // 32: quorumseal_api.v1.ReleaseRecord.Role.approvals:type_name -> quorumseal_api.v1.ReleaseRecord.Approval
-	58, // 33: quorumseal_api.v1.ReleaseRecord.Approval.at:type_name -> google.protobuf.Timestamp
-	50, // 34: quorumseal_api.v1.ReleaseRecord.Approval.key_kind:type_name -> quorumseal_api.v1.ReleaseRecord.KeyKind
-	51, // 35: quorumseal_api.v1.ReleaseRecord.SharedFinding.finding:type_name -> quorumseal_api.v1.ReleaseRecord.Finding
-	58, // 36: quorumseal_api.v1.ReleaseRecord.Event.at:type_name -> google.protobuf.Timestamp
-	58, // 37: quorumseal_api.v1.ReleaseRecord.Event.new_deadline:type_name -> google.protobuf.Timestamp
-	58, // 38: quorumseal_api.v1.ReleaseRecord.Delivery.at:type_name -> google.protobuf.Timestamp
+	60, // 16: quorumseal_api.v1.ReleaseRecord.as_of:type_name -> google.protobuf.Timestamp
+	48, // 17: quorumseal_api.v1.ReleaseRecord.verdict:type_name -> quorumseal_api.v1.ReleaseRecord.Verdict
+	49, // 18: quorumseal_api.v1.ReleaseRecord.requests:type_name -> quorumseal_api.v1.ReleaseRecord.Request
+	54, // 19: quorumseal_api.v1.ReleaseRecord.findings:type_name -> quorumseal_api.v1.ReleaseRecord.SharedFinding
+	55, // 20: quorumseal_api.v1.ReleaseRecord.timeline:type_name -> quorumseal_api.v1.ReleaseRecord.Event
+	56, // 21: quorumseal_api.v1.ReleaseRecord.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	56, // 22: quorumseal_api.v1.ReleaseRecord.evidence:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	57, // 23: quorumseal_api.v1.ReleaseRecord.next_steps:type_name -> quorumseal_api.v1.ReleaseRecord.NextStep
+	58, // 24: quorumseal_api.v1.ReleaseRecord.deliveries:type_name -> quorumseal_api.v1.ReleaseRecord.Delivery
+	60, // 25: quorumseal_api.v1.ReleaseRecord.Verdict.until:type_name -> google.protobuf.Timestamp
+	56, // 26: quorumseal_api.v1.ReleaseRecord.Request.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	60, // 27: quorumseal_api.v1.ReleaseRecord.Request.deadline:type_name -> google.protobuf.Timestamp
+	60, // 28: quorumseal_api.v1.ReleaseRecord.Request.veto_deadline:type_name -> google.protobuf.Timestamp
+	50, // 29: quorumseal_api.v1.ReleaseRecord.Request.roles:type_name -> quorumseal_api.v1.ReleaseRecord.Role
+	60, // 30: quorumseal_api.v1.ReleaseRecord.Request.requested_at:type_name -> google.protobuf.Timestamp
+	60, // 31: quorumseal_api.v1.ReleaseRecord.Request.ended_at:type_name -> google.protobuf.Timestamp
+	51, // 32: quorumseal_api.v1.ReleaseRecord.Role.approvals:type_name -> quorumseal_api.v1.ReleaseRecord.Approval
+	60, // 33: quorumseal_api.v1.ReleaseRecord.Approval.at:type_name -> google.protobuf.Timestamp
+	52, // 34: quorumseal_api.v1.ReleaseRecord.Approval.key_kind:type_name -> quorumseal_api.v1.ReleaseRecord.KeyKind
+	53, // 35: quorumseal_api.v1.ReleaseRecord.SharedFinding.finding:type_name -> quorumseal_api.v1.ReleaseRecord.Finding
+	60, // 36: quorumseal_api.v1.ReleaseRecord.Event.at:type_name -> google.protobuf.Timestamp
+	60, // 37: quorumseal_api.v1.ReleaseRecord.Event.new_deadline:type_name -> google.protobuf.Timestamp
+	60, // 38: quorumseal_api.v1.ReleaseRecord.Delivery.at:type_name -> google.protobuf.Timestamp
 	1,  // 39: quorumseal_api.v1.CoordinatorService.SubmitStatement:input_type -> quorumseal_api.v1.SubmitStatementRequest
 	3,  // 40: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:input_type -> quorumseal_api.v1.RequestReleaseForJobRequest
 	12, // 41: quorumseal_api.v1.CoordinatorService.GetRelease:input_type -> quorumseal_api.v1.GetReleaseRequest
@@ -4093,32 +4213,34 @@ var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
 	30, // 50: quorumseal_api.v1.CoordinatorService.GetPolicy:input_type -> quorumseal_api.v1.GetPolicyRequest
 	32, // 51: quorumseal_api.v1.CoordinatorService.SubmitProposal:input_type -> quorumseal_api.v1.SubmitProposalRequest
 	34, // 52: quorumseal_api.v1.CoordinatorService.GetPendingChanges:input_type -> quorumseal_api.v1.GetPendingChangesRequest
-	36, // 53: quorumseal_api.v1.CoordinatorService.CreateInvitation:input_type -> quorumseal_api.v1.CreateInvitationRequest
-	38, // 54: quorumseal_api.v1.CoordinatorService.GetInvitation:input_type -> quorumseal_api.v1.GetInvitationRequest
-	40, // 55: quorumseal_api.v1.CoordinatorService.Enroll:input_type -> quorumseal_api.v1.EnrollRequest
-	7,  // 56: quorumseal_api.v1.CoordinatorService.PollSigningTask:input_type -> quorumseal_api.v1.PollSigningTaskRequest
-	10, // 57: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:input_type -> quorumseal_api.v1.GetReleaseKeyStatusRequest
-	2,  // 58: quorumseal_api.v1.CoordinatorService.SubmitStatement:output_type -> quorumseal_api.v1.SubmitStatementResponse
-	4,  // 59: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:output_type -> quorumseal_api.v1.RequestReleaseForJobResponse
-	13, // 60: quorumseal_api.v1.CoordinatorService.GetRelease:output_type -> quorumseal_api.v1.GetReleaseResponse
-	15, // 61: quorumseal_api.v1.CoordinatorService.ListReleases:output_type -> quorumseal_api.v1.ListReleasesResponse
-	17, // 62: quorumseal_api.v1.CoordinatorService.ListOpenRequests:output_type -> quorumseal_api.v1.ListOpenRequestsResponse
-	19, // 63: quorumseal_api.v1.CoordinatorService.GetBundle:output_type -> quorumseal_api.v1.GetBundleResponse
-	21, // 64: quorumseal_api.v1.CoordinatorService.ReadLog:output_type -> quorumseal_api.v1.ReadLogResponse
-	23, // 65: quorumseal_api.v1.CoordinatorService.SubmitCosignature:output_type -> quorumseal_api.v1.SubmitCosignatureResponse
-	25, // 66: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:output_type -> quorumseal_api.v1.BatchGetAttachmentsResponse
-	27, // 67: quorumseal_api.v1.CoordinatorService.PutArtifact:output_type -> quorumseal_api.v1.PutArtifactResponse
-	29, // 68: quorumseal_api.v1.CoordinatorService.GetArtifact:output_type -> quorumseal_api.v1.GetArtifactResponse
-	31, // 69: quorumseal_api.v1.CoordinatorService.GetPolicy:output_type -> quorumseal_api.v1.GetPolicyResponse
-	33, // 70: quorumseal_api.v1.CoordinatorService.SubmitProposal:output_type -> quorumseal_api.v1.SubmitProposalResponse
-	35, // 71: quorumseal_api.v1.CoordinatorService.GetPendingChanges:output_type -> quorumseal_api.v1.GetPendingChangesResponse
-	37, // 72: quorumseal_api.v1.CoordinatorService.CreateInvitation:output_type -> quorumseal_api.v1.CreateInvitationResponse
-	39, // 73: quorumseal_api.v1.CoordinatorService.GetInvitation:output_type -> quorumseal_api.v1.GetInvitationResponse
-	41, // 74: quorumseal_api.v1.CoordinatorService.Enroll:output_type -> quorumseal_api.v1.EnrollResponse
-	8,  // 75: quorumseal_api.v1.CoordinatorService.PollSigningTask:output_type -> quorumseal_api.v1.PollSigningTaskResponse
-	11, // 76: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:output_type -> quorumseal_api.v1.GetReleaseKeyStatusResponse
-	58, // [58:77] is the sub-list for method output_type
-	39, // [39:58] is the sub-list for method input_type
+	36, // 53: quorumseal_api.v1.CoordinatorService.GetNotificationStatus:input_type -> quorumseal_api.v1.GetNotificationStatusRequest
+	38, // 54: quorumseal_api.v1.CoordinatorService.CreateInvitation:input_type -> quorumseal_api.v1.CreateInvitationRequest
+	40, // 55: quorumseal_api.v1.CoordinatorService.GetInvitation:input_type -> quorumseal_api.v1.GetInvitationRequest
+	42, // 56: quorumseal_api.v1.CoordinatorService.Enroll:input_type -> quorumseal_api.v1.EnrollRequest
+	7,  // 57: quorumseal_api.v1.CoordinatorService.PollSigningTask:input_type -> quorumseal_api.v1.PollSigningTaskRequest
+	10, // 58: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:input_type -> quorumseal_api.v1.GetReleaseKeyStatusRequest
+	2,  // 59: quorumseal_api.v1.CoordinatorService.SubmitStatement:output_type -> quorumseal_api.v1.SubmitStatementResponse
+	4,  // 60: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:output_type -> quorumseal_api.v1.RequestReleaseForJobResponse
+	13, // 61: quorumseal_api.v1.CoordinatorService.GetRelease:output_type -> quorumseal_api.v1.GetReleaseResponse
+	15, // 62: quorumseal_api.v1.CoordinatorService.ListReleases:output_type -> quorumseal_api.v1.ListReleasesResponse
+	17, // 63: quorumseal_api.v1.CoordinatorService.ListOpenRequests:output_type -> quorumseal_api.v1.ListOpenRequestsResponse
+	19, // 64: quorumseal_api.v1.CoordinatorService.GetBundle:output_type -> quorumseal_api.v1.GetBundleResponse
+	21, // 65: quorumseal_api.v1.CoordinatorService.ReadLog:output_type -> quorumseal_api.v1.ReadLogResponse
+	23, // 66: quorumseal_api.v1.CoordinatorService.SubmitCosignature:output_type -> quorumseal_api.v1.SubmitCosignatureResponse
+	25, // 67: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:output_type -> quorumseal_api.v1.BatchGetAttachmentsResponse
+	27, // 68: quorumseal_api.v1.CoordinatorService.PutArtifact:output_type -> quorumseal_api.v1.PutArtifactResponse
+	29, // 69: quorumseal_api.v1.CoordinatorService.GetArtifact:output_type -> quorumseal_api.v1.GetArtifactResponse
+	31, // 70: quorumseal_api.v1.CoordinatorService.GetPolicy:output_type -> quorumseal_api.v1.GetPolicyResponse
+	33, // 71: quorumseal_api.v1.CoordinatorService.SubmitProposal:output_type -> quorumseal_api.v1.SubmitProposalResponse
+	35, // 72: quorumseal_api.v1.CoordinatorService.GetPendingChanges:output_type -> quorumseal_api.v1.GetPendingChangesResponse
+	37, // 73: quorumseal_api.v1.CoordinatorService.GetNotificationStatus:output_type -> quorumseal_api.v1.GetNotificationStatusResponse
+	39, // 74: quorumseal_api.v1.CoordinatorService.CreateInvitation:output_type -> quorumseal_api.v1.CreateInvitationResponse
+	41, // 75: quorumseal_api.v1.CoordinatorService.GetInvitation:output_type -> quorumseal_api.v1.GetInvitationResponse
+	43, // 76: quorumseal_api.v1.CoordinatorService.Enroll:output_type -> quorumseal_api.v1.EnrollResponse
+	8,  // 77: quorumseal_api.v1.CoordinatorService.PollSigningTask:output_type -> quorumseal_api.v1.PollSigningTaskResponse
+	11, // 78: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:output_type -> quorumseal_api.v1.GetReleaseKeyStatusResponse
+	59, // [59:79] is the sub-list for method output_type
+	39, // [39:59] is the sub-list for method input_type
 	39, // [39:39] is the sub-list for extension type_name
 	39, // [39:39] is the sub-list for extension extendee
 	0,  // [0:39] is the sub-list for field type_name
@@ -4130,20 +4252,20 @@ func file_quorumseal_api_v1_coordinator_proto_init() {
 		return
 	}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[19].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[46].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[47].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[48].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[49].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[53].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[54].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[51].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[55].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[56].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[57].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[58].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorumseal_api_v1_coordinator_proto_rawDesc), len(file_quorumseal_api_v1_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   57,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

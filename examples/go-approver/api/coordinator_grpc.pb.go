@@ -21,25 +21,26 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	CoordinatorService_SubmitStatement_FullMethodName      = "/quorumseal_api.v1.CoordinatorService/SubmitStatement"
-	CoordinatorService_RequestReleaseForJob_FullMethodName = "/quorumseal_api.v1.CoordinatorService/RequestReleaseForJob"
-	CoordinatorService_GetRelease_FullMethodName           = "/quorumseal_api.v1.CoordinatorService/GetRelease"
-	CoordinatorService_ListReleases_FullMethodName         = "/quorumseal_api.v1.CoordinatorService/ListReleases"
-	CoordinatorService_ListOpenRequests_FullMethodName     = "/quorumseal_api.v1.CoordinatorService/ListOpenRequests"
-	CoordinatorService_GetBundle_FullMethodName            = "/quorumseal_api.v1.CoordinatorService/GetBundle"
-	CoordinatorService_ReadLog_FullMethodName              = "/quorumseal_api.v1.CoordinatorService/ReadLog"
-	CoordinatorService_SubmitCosignature_FullMethodName    = "/quorumseal_api.v1.CoordinatorService/SubmitCosignature"
-	CoordinatorService_BatchGetAttachments_FullMethodName  = "/quorumseal_api.v1.CoordinatorService/BatchGetAttachments"
-	CoordinatorService_PutArtifact_FullMethodName          = "/quorumseal_api.v1.CoordinatorService/PutArtifact"
-	CoordinatorService_GetArtifact_FullMethodName          = "/quorumseal_api.v1.CoordinatorService/GetArtifact"
-	CoordinatorService_GetPolicy_FullMethodName            = "/quorumseal_api.v1.CoordinatorService/GetPolicy"
-	CoordinatorService_SubmitProposal_FullMethodName       = "/quorumseal_api.v1.CoordinatorService/SubmitProposal"
-	CoordinatorService_GetPendingChanges_FullMethodName    = "/quorumseal_api.v1.CoordinatorService/GetPendingChanges"
-	CoordinatorService_CreateInvitation_FullMethodName     = "/quorumseal_api.v1.CoordinatorService/CreateInvitation"
-	CoordinatorService_GetInvitation_FullMethodName        = "/quorumseal_api.v1.CoordinatorService/GetInvitation"
-	CoordinatorService_Enroll_FullMethodName               = "/quorumseal_api.v1.CoordinatorService/Enroll"
-	CoordinatorService_PollSigningTask_FullMethodName      = "/quorumseal_api.v1.CoordinatorService/PollSigningTask"
-	CoordinatorService_GetReleaseKeyStatus_FullMethodName  = "/quorumseal_api.v1.CoordinatorService/GetReleaseKeyStatus"
+	CoordinatorService_SubmitStatement_FullMethodName       = "/quorumseal_api.v1.CoordinatorService/SubmitStatement"
+	CoordinatorService_RequestReleaseForJob_FullMethodName  = "/quorumseal_api.v1.CoordinatorService/RequestReleaseForJob"
+	CoordinatorService_GetRelease_FullMethodName            = "/quorumseal_api.v1.CoordinatorService/GetRelease"
+	CoordinatorService_ListReleases_FullMethodName          = "/quorumseal_api.v1.CoordinatorService/ListReleases"
+	CoordinatorService_ListOpenRequests_FullMethodName      = "/quorumseal_api.v1.CoordinatorService/ListOpenRequests"
+	CoordinatorService_GetBundle_FullMethodName             = "/quorumseal_api.v1.CoordinatorService/GetBundle"
+	CoordinatorService_ReadLog_FullMethodName               = "/quorumseal_api.v1.CoordinatorService/ReadLog"
+	CoordinatorService_SubmitCosignature_FullMethodName     = "/quorumseal_api.v1.CoordinatorService/SubmitCosignature"
+	CoordinatorService_BatchGetAttachments_FullMethodName   = "/quorumseal_api.v1.CoordinatorService/BatchGetAttachments"
+	CoordinatorService_PutArtifact_FullMethodName           = "/quorumseal_api.v1.CoordinatorService/PutArtifact"
+	CoordinatorService_GetArtifact_FullMethodName           = "/quorumseal_api.v1.CoordinatorService/GetArtifact"
+	CoordinatorService_GetPolicy_FullMethodName             = "/quorumseal_api.v1.CoordinatorService/GetPolicy"
+	CoordinatorService_SubmitProposal_FullMethodName        = "/quorumseal_api.v1.CoordinatorService/SubmitProposal"
+	CoordinatorService_GetPendingChanges_FullMethodName     = "/quorumseal_api.v1.CoordinatorService/GetPendingChanges"
+	CoordinatorService_GetNotificationStatus_FullMethodName = "/quorumseal_api.v1.CoordinatorService/GetNotificationStatus"
+	CoordinatorService_CreateInvitation_FullMethodName      = "/quorumseal_api.v1.CoordinatorService/CreateInvitation"
+	CoordinatorService_GetInvitation_FullMethodName         = "/quorumseal_api.v1.CoordinatorService/GetInvitation"
+	CoordinatorService_Enroll_FullMethodName                = "/quorumseal_api.v1.CoordinatorService/Enroll"
+	CoordinatorService_PollSigningTask_FullMethodName       = "/quorumseal_api.v1.CoordinatorService/PollSigningTask"
+	CoordinatorService_GetReleaseKeyStatus_FullMethodName   = "/quorumseal_api.v1.CoordinatorService/GetReleaseKeyStatus"
 )
 
 // CoordinatorServiceClient is the client API for CoordinatorService service.
@@ -91,6 +92,8 @@ type CoordinatorServiceClient interface {
 	SubmitProposal(ctx context.Context, in *SubmitProposalRequest, opts ...grpc.CallOption) (*SubmitProposalResponse, error)
 	// Returns the proposals, enrollments, and invitations that are not yet part of the policy.
 	GetPendingChanges(ctx context.Context, in *GetPendingChangesRequest, opts ...grpc.CallOption) (*GetPendingChangesResponse, error)
+	// Reports which members the coordinator can notify. It never returns an address.
+	GetNotificationStatus(ctx context.Context, in *GetNotificationStatusRequest, opts ...grpc.CallOption) (*GetNotificationStatusResponse, error)
 	// Registers an invitation for a signer, and withdraws the caller's earlier invitations for that name. Only a
 	// policy administrator can call it. The invitation expires in 7 days, or when the caller's agent key is
 	// blocked or leaves the policy. It also ends when the caller stops being an administrator. Each
@@ -255,6 +258,16 @@ func (c *coordinatorServiceClient) GetPendingChanges(ctx context.Context, in *Ge
 	return out, nil
 }
 
+func (c *coordinatorServiceClient) GetNotificationStatus(ctx context.Context, in *GetNotificationStatusRequest, opts ...grpc.CallOption) (*GetNotificationStatusResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetNotificationStatusResponse)
+	err := c.cc.Invoke(ctx, CoordinatorService_GetNotificationStatus_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *coordinatorServiceClient) CreateInvitation(ctx context.Context, in *CreateInvitationRequest, opts ...grpc.CallOption) (*CreateInvitationResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateInvitationResponse)
@@ -354,6 +367,8 @@ type CoordinatorServiceServer interface {
 	SubmitProposal(context.Context, *SubmitProposalRequest) (*SubmitProposalResponse, error)
 	// Returns the proposals, enrollments, and invitations that are not yet part of the policy.
 	GetPendingChanges(context.Context, *GetPendingChangesRequest) (*GetPendingChangesResponse, error)
+	// Reports which members the coordinator can notify. It never returns an address.
+	GetNotificationStatus(context.Context, *GetNotificationStatusRequest) (*GetNotificationStatusResponse, error)
 	// Registers an invitation for a signer, and withdraws the caller's earlier invitations for that name. Only a
 	// policy administrator can call it. The invitation expires in 7 days, or when the caller's agent key is
 	// blocked or leaves the policy. It also ends when the caller stops being an administrator. Each
@@ -419,6 +434,9 @@ func (UnimplementedCoordinatorServiceServer) SubmitProposal(context.Context, *Su
 }
 func (UnimplementedCoordinatorServiceServer) GetPendingChanges(context.Context, *GetPendingChangesRequest) (*GetPendingChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetPendingChanges not implemented")
+}
+func (UnimplementedCoordinatorServiceServer) GetNotificationStatus(context.Context, *GetNotificationStatusRequest) (*GetNotificationStatusResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetNotificationStatus not implemented")
 }
 func (UnimplementedCoordinatorServiceServer) CreateInvitation(context.Context, *CreateInvitationRequest) (*CreateInvitationResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateInvitation not implemented")
@@ -708,6 +726,24 @@ func _CoordinatorService_GetPendingChanges_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CoordinatorService_GetNotificationStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetNotificationStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoordinatorServiceServer).GetNotificationStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CoordinatorService_GetNotificationStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoordinatorServiceServer).GetNotificationStatus(ctx, req.(*GetNotificationStatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _CoordinatorService_CreateInvitation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CreateInvitationRequest)
 	if err := dec(in); err != nil {
@@ -860,6 +896,10 @@ var CoordinatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetPendingChanges",
 			Handler:    _CoordinatorService_GetPendingChanges_Handler,
+		},
+		{
+			MethodName: "GetNotificationStatus",
+			Handler:    _CoordinatorService_GetNotificationStatus_Handler,
 		},
 		{
 			MethodName: "CreateInvitation",

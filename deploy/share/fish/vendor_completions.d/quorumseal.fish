@@ -53,8 +53,8 @@ function _shtab_quorumseal_using
   test "$_shtab_quorumseal_cmdpath" = "$argv"
 end
 
-set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --holder --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator email' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --email --evidence --evidence-to --for --from --holder --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --remove --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --smtp --smtp-password-file --smtp-sender --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -296,6 +296,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using team' -s h -l help -d 'show t
 complete -c quorumseal -n '_shtab_quorumseal_using team; and test $_shtab_quorumseal_npos -eq 0' -a add -d 'Invite a new signer, and add them to the policy'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l machine -d 'add a machine signer, such as a publisher'
+complete -c quorumseal -n '_shtab_quorumseal_using team add' -l email -x -d 'where to notify them, or a machine'"'"'s operator'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l account -x -d 'their numeric account ID at the CI provider, which lets them start the CI job'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l new-invitation -d 'replace an invitation that was lost'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l phone -x -d 'invite them to create a passkey on the approval page at this URL'
@@ -434,6 +435,10 @@ complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l job -x -
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l gitlab -d 'the host in --job is a self-managed GitLab'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l account -x -d 'a person who may push tags (alice=583231)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l publisher -x -d 'a PyPI or npm package and its registry ('"'"'pypi:widget https://pypi.acme.example/simple'"'"')'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l email -x -d 'where to notify a signer, or a machine'"'"'s operator (repeatable)'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp -x -d 'the mail server, as [USER@]HOST:PORT'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp-password-file -xka "(__fish_complete_path (commandline -ct))" -d 'the file with that user'"'"'s password'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp-sender -x -d 'default: quorumseal at the domain of the first --email'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l address -x -d 'the address that agents connect to (default port: 7443)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l listen -x -d 'where to listen (default: --address'"'"'s port)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l metrics -x -d 'serve Prometheus metrics'
@@ -449,6 +454,11 @@ complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l locked
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l withdraw -d 'cancel the invitation and any pending keys'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l data-dir -xka "(__fish_complete_path (commandline -ct))" -d 'the data directory (default: $QUORUMSEAL_DATA_DIR, or ./quorumseal-coordinator)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l json -d 'print the result as JSON'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator; and test $_shtab_quorumseal_npos -eq 0' -a email -d 'List or change email addresses'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator email' -s h -l help -d 'show this help message and exit'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator email' -l remove -x -d 'delete an address (repeatable)'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator email' -l data-dir -xka "(__fish_complete_path (commandline -ct))" -d 'the data directory (default: $QUORUMSEAL_DATA_DIR, or ./quorumseal-coordinator)'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator email' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator; and test $_shtab_quorumseal_npos -eq 0' -a run -d 'Run the coordinator'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator run' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator run' -l check -d 'check the settings, keys, database, and buckets, and exit; use this before a restart'
