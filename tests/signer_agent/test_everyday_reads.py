@@ -45,14 +45,14 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         read.extend(found := find(replica, label, **bounds))
         return found
 
-    def measure(name: str, who: str, line: str) -> None:
+    def measure(name: str, who: str, line: str, *answers: str) -> None:
         people.agent_factory.synced(who)  # Catching up naturally depends on what has happened since.
 
         # A real command starts with an empty cache. Here, earlier tests would otherwise decide when the cache
         # overflows, and so which policies the command must read again.
         _policy_cache.clear()
         read.clear()
-        people.run(who, line)
+        people.run(who, line, *answers)
         counts[name] = len(read)
 
     def put_proposal(proposal: Any) -> None:
@@ -79,13 +79,15 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         measure(f"review {action}", "alice", f"{action} widget@{year}.{number} --reason Broken. --yes")
     measure("policy show", "alice", "policy show --json")
     measure("policy keys", "alice", "policy show --keys")
-    measure("request queue", "alice", "request")
+    people.build(f"{version}.1".encode())
+    people.run("rita", f"request widget@{version}.1 {ARTIFACT} --yes")  # The next policy interrupts this.
     confirmed = f"--key {name}/{joint_fingerprint(key(name), key(f'{name}/witness'))}"
     for change, whom, options in ("add", f"{name} security", confirmed), ("remove", name, ""):
         measure(change, "alice", f"team {change} {whom} {options} --yes")
         measure(f"sign {change}", "bob", f"policy sign {name_of(link.proposals[0])} {options} --yes")
         assert (name in org.state.policy.persons) == (change == "add")
     measure("renew", "alice", "policy edit --renew --yes")
+    measure("request queue", "rita", "request", "yes")
     return counts
 
 

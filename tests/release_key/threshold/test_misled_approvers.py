@@ -118,18 +118,28 @@ def test_a_request_on_an_air_gapped_computer_signs_no_approval_in_a_demo(site: H
     assert [type(read_statement(item.envelope.payload)) for item in signed] == [Request]
 
 
+def test_a_script_cannot_request_another_persons_files_that_outsiders_approved(site: HolderHarness) -> None:
+    head = site.org.state.witness_state.head
+    let_bob_approve_his_requests(site)
+    site.org.add_outsiders()
+    site.org.commit(OUTSIDERS)
+    revoke(site, OUTSIDERS, head)
+
+    assert site.cli.refused("bob", "request widget@1.0 --yes").code == "request.not_repeatable"
+
+
 @pytest.mark.parametrize("origin", ["approved by outsiders", "requested with bob's name"])
 def test_a_script_that_requests_earlier_files_again_does_not_approve_them(
     site: HolderHarness, origin: str
 ) -> None:
     org, head = site.org, site.org.state.witness_state.head
     let_bob_approve_his_requests(site)
+    org.put(signer("bob bob/evil", "security managers"))
     if origin == "approved by outsiders":
         org.add_outsiders()
-        org.commit(OUTSIDERS)
+        org.commit(OUTSIDERS, requester="bob/evil")
         revoke(site, OUTSIDERS, head)
     else:
-        org.put(signer("bob bob/evil", "security managers"))
         org.submit_request("bob/evil")
         org.change()
     result = site.cli.run("bob", "request widget@1.0 --yes")
