@@ -62,7 +62,12 @@ _LABEL_COLUMNS: Final = len("Requested by")
 
 
 def draw_record(
-    screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False, note: str = ""
+    screen: Screen,
+    record: ReleaseRecord,
+    viewer: Viewer,
+    *,
+    explain: bool = False,
+    note: tuple[Severity, str] | None = None,
 ) -> None:
     """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests.
 
@@ -70,7 +75,7 @@ def draw_record(
     """
     draw_verdict(screen, record, viewer)
     if note:
-        screen.say(Severity.WAITING, note)
+        screen.say(*note)
     main = record.request(record.main_request)
     shown = record.shown_requests
     for request in shown:
@@ -253,7 +258,7 @@ def _role_severity(role: RoleRecord, request: RequestRecord) -> Severity:
 
 def _approver_text(approval: CountedApproval, viewer: Viewer) -> str:
     name = "you" if approval.signer == viewer.name else approval.signer
-    how = " (renewed)" if approval.is_renewed else " (by passkey)" if approval.by_passkey else ""
+    how = " (by passkey)" if approval.by_passkey else ""
     return name + how + _accepted_text(approval.accepted_warnings)
 
 
