@@ -26,9 +26,16 @@ MAX_TEXT_CHARS: Final = 4000
 _MAX_CACHED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = critical("findings-missing", "The signed findings are missing or unreadable")
 REVIEWER_SPECIFIC_WARNINGS: Final = frozenset(
-    {"files-missing", "baseline-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}
+    {
+        "files-missing",
+        "baseline-missing",
+        COLLEAGUE_WARNED,
+        MISSING_FINDINGS.code,
+        "rejected",
+        "not-approved-by-you",
+    }
 )
-"""Warnings that honest reviewers can differ on, because they depend on the computer or the time of review."""
+"""Warnings that honest reviewers can differ on, because they depend on the person, computer, or time."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"
 UNREADABLE_TEXT: Final = "(this version cannot read the signed notes; upgrade Quorumseal)"
 

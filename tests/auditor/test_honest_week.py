@@ -83,7 +83,10 @@ def play_week(people: CliOrg) -> None:
         notes=replace(org.settings, agents=agents).to_json(),
     )
     people.run("rita", "request widget@1.4 --yes")
-    approve(people, "1.4")
+    approve(people, "1.4", by="alice")
+    # Only Carol gets this warning, which is no disagreement between her and Alice.
+    assert "did not report" not in people.run("carol", "review widget@1.4").text
+    approve(people, "1.4", "--accept-warnings not-approved-by-you", by="carol")
 
     org.change(signers=(*org.state.policy.signers, signer("pia", "security")))
     rules = tuple(replace(rule, products=rule.products | {"gizmo"}) for rule in org.state.policy.rules)

@@ -62,7 +62,7 @@ function* findOnThisPhone(task) {
   if (lifts) yield makeFinding('lift', 'warning', `The request lifts ${lifts} ${lifts == 1 ? 'hold or revocation' : 'holds or revocations'}`)
 
   const warningsIn = approvals => approvals.flatMap(foundIn).filter(isWarning).map(finding => finding.code)
-  const all = warningsIn(reviews).filter(code => code != COLLEAGUE_WARNED && code != 'baseline-missing')
+  const all = warningsIn(reviews).filter(code => ![COLLEAGUE_WARNED, 'baseline-missing', 'not-approved-by-you'].includes(code))
   const silent = reviewers.filter(name => {
     const own = warningsIn(reviews.filter(review => review.name == name))
     return !own.includes(COLLEAGUE_WARNED) && all.some(code => !own.includes(code))

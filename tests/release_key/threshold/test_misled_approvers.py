@@ -55,7 +55,7 @@ def test_a_script_refuses_files_that_only_another_key_with_the_signers_name_appr
     site.org.approve(site.org.submit_request(), "alice")  # This is the real 1.0, which everybody remembers.
     again = plant_and_invalidate(site)
     for name in QUORUM.split():
-        assert "Your key never approved" in site.cli.refused(name, "approve widget@1.0 --yes").text
+        assert "never approved these files" in site.cli.refused(name, "approve widget@1.0 --yes").text
     assert site.refusals(again) == {"share.release_invalid"}
 
 
@@ -71,8 +71,8 @@ def test_a_review_marks_only_the_invalid_releases_that_the_signer_never_approved
     for version in ("1.0", "2.0"):
         org.submit_request(version=version, artifacts=(subject(content=version.encode()),))
 
-    assert "Your key never approved" not in site.cli.refused("bob", "approve widget@1.0", "no").text
-    assert "Your key never approved" in site.cli.refused("bob", "approve widget@2.0", "no").text
+    assert "never approved these files" not in site.cli.refused("bob", "approve widget@1.0", "no").text
+    assert "never approved these files" in site.cli.refused("bob", "approve widget@2.0", "no").text
 
 
 def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site: HolderHarness) -> None:
@@ -83,7 +83,7 @@ def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site
     org.change_settings(sources=None)
     revoke(site, "mallory", head)
     org.submit_request()
-    assert "Your key never approved" in site.cli.refused("bob", "approve widget@1.0 --yes").text
+    assert "never approved these files" in site.cli.refused("bob", "approve widget@1.0 --yes").text
 
 
 def test_a_release_that_outsiders_approved_does_not_hide_an_earlier_veto(site: HolderHarness) -> None:
