@@ -392,6 +392,8 @@ def _draw_adopted(agent: Agent, screen: Screen, proposal: Proposal, review: Prop
     if proposal.root is not None:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", trust_update_command("trust.json", status_url))
+    if any(effect.kind == "acceptance_needed" for effect in review.consequences):
+        screen.command("Ask the operator of each key share holder to run:", "quorumseal release-key accept")
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:

@@ -2,6 +2,7 @@
 """Follows one threshold key, with real processes, through every place that names an awaited holder."""
 
 import json
+import re
 from html import unescape
 from urllib.request import urlopen
 
@@ -46,8 +47,12 @@ def test_every_screen_names_the_awaited_holder_until_it_signs(team: ProcessOrg) 
     assert awaited == [{"name": "sec-1", "reason": "key-not-accepted"}]
     for machine in "alice", OPERATOR:
         assert f"{cause} {command}" in team.run(machine, "doctor").text
+    assert team.run("sec-1", "list").text.endswith(command)
+    assert "sec-1 to contribute to the signature" in " ".join(
+        re.sub("<[^>]*>", " ", read(pages, "/releases")).split()
+    )
     assert "You have not accepted the key for widget" in team.run("sec-1", "doctor").text
-    assert f"The signing of widget 1.0 {cause}" in read(pages, "/releases/widget/1.0")
+    assert f"the signing of widget 1.0 {cause}" in read(pages, "/releases/widget/1.0")
     assert 'quorumseal_awaited_holder{holder="sec-1",reason="key-not-accepted"} 1' in read(
         metrics, "/metrics"
     )

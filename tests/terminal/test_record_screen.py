@@ -5,6 +5,7 @@ from textwrap import dedent
 
 import pytest
 
+from quorumseal.messages.duties import list_remarks
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, claim, fact, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
@@ -263,15 +264,13 @@ def test_an_expired_request_says_how_to_request_the_release_again() -> None:
     org.submit_request()
     org.submit_request("ci", version="2.0", on_behalf_of="rita")
     org.wait(3 * DAY)
-    kept = "The coordinator keeps any uploaded files until 14 Jan 2027, 09:02 UTC. To request them again"
+    label = "To request it again"
     again, rita = "quorumseal request widget@1.0", Viewer(name="rita")
-    assert next_commands(org.record(), rita) == [(f"{kept}:", again)]
-    assert next_commands(org.record(), CAROL) == [(f"{kept}, ask rita to run:", again)]
-    assert "rerun the CI job" in next_commands(org.record("2.0"), rita)[0][0]
+    assert next_commands(org.record(), rita) == [(f"{label}:", again)]
+    assert next_commands(org.record(), CAROL) == [(f"{label}, ask rita to run:", again)]
+    assert "rerun the CI job" in list_remarks(org.record("2.0"))[0][1]
     org.wait(7 * DAY)
-    assert next_commands(org.record(), rita) == [
-        ("To request it again with your own files:", f"{again} FILE")
-    ]
+    assert next_commands(org.record(), rita) == [("To request it again with a new build:", f"{again} FILE")]
 
 
 def test_the_list_shows_a_row_for_each_release_and_its_other_open_requests() -> None:

@@ -217,7 +217,9 @@ def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() ->
         org.wait(10 * MINUTE)
         org.cosign_checkpoint()
         releases = pages.get("/releases").text
-        assert ("1 item is waiting" in releases, "carol or dan to ratify it" in releases) == (True, True)
+        assert "2 items are waiting" in releases
+        assert "carol or dan to ratify it" in releases
+        assert "to submit the incident report" in releases
 
 
 def test_a_regular_request_is_not_labeled_as_break_glass_because_of_an_unrelated_emergency() -> None:
