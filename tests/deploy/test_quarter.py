@@ -311,9 +311,9 @@ def replace_the_lost_key_of_dave(quarter: Quarter) -> None:
     (invitation,) = re.findall(r"dave@acme@\S+", invited.out)
     reply = quarter.run("dave", suggested(invited, "join"), invitation).reply
     proposed = resetting.finish(reply, "yes")
-    assert "ends the request for widget@1.4, which cannot be resumed" in proposed.text
+    assert "dave will have to rerun the CI job" in proposed.text
     # A job is not resumed if the key of the person who pushed was replaced, because it may have been stolen.
-    assert "must be made again: widget@1.4" in quarter.sign_policy("bob", proposed, reply).text
+    assert "rerun the CI job" in quarter.sign_policy("bob", proposed, reply).text
     quarter.approve("1.4", suggested(quarter.push("dave", "1.4"), "approve"), "dave", "bob", "carol")
     assert quarter.pip_install() == "1.4"
 
