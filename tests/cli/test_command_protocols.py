@@ -12,6 +12,7 @@ import auditor.query_command
 import coordinator.commands.backup_command
 import coordinator.commands.demo.command
 import coordinator.commands.doctor_checks
+import coordinator.commands.email_command
 import coordinator.commands.init_command
 import coordinator.commands.invite_command
 import coordinator.commands.restore_command
@@ -21,7 +22,6 @@ import quorumseal.cli.doctor_command
 import quorumseal.verification.trust_update_command
 import quorumseal.verification.verify_command
 import signer_agent.decisions.approve_command
-import signer_agent.decisions.list_command
 import signer_agent.decisions.reject_command
 import signer_agent.decisions.review_command
 import signer_agent.inspection.compare_command
@@ -51,6 +51,7 @@ import signer_agent.requests.report_command
 import signer_agent.requests.request_command
 import signer_agent.requests.revoke_command
 import signer_agent.service.doctor_checks
+import signer_agent.service.list_command
 import signer_agent.service.run_command
 import signer_agent.service.token_command
 import signer_agent.team.add_command
@@ -76,6 +77,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(coordinator.commands.backup_command),
         command(coordinator.commands.init_command),
         command(coordinator.commands.invite_command),
+        command(coordinator.commands.email_command),
         command(coordinator.commands.restore_command),
         command(coordinator.commands.rotate_key_command),
         command(coordinator.commands.run_command),
@@ -84,7 +86,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(quorumseal.verification.trust_update_command),
         command(quorumseal.verification.verify_command),
         command(signer_agent.decisions.approve_command),
-        command(signer_agent.decisions.list_command),
+        command(signer_agent.service.list_command),
         command(signer_agent.decisions.reject_command),
         command(signer_agent.decisions.review_command),
         command(signer_agent.inspection.compare_command),

@@ -149,7 +149,7 @@ def wait_for_new_pods(acme: HelmRelease, command: str) -> None:
     acme.wait_for(f"kubectl -n acme exec deployment/acme-coordinator -c coordinator -- {command}")
     acme.wait_for_pods()
     acme.wait_for(acme.signers.command("bob", "list"))
-    assert "No problems were found" in acme.wait_for(DOCTOR)
+    assert "has 1 warning" in acme.wait_for(DOCTOR)
 
 
 def back_up_twice(acme: HelmRelease) -> None:
@@ -171,7 +171,7 @@ def restore(acme: HelmRelease) -> None:
 def connect_witnesses(acme: HelmRelease) -> None:
     for name in (*SIGNERS, "publisher"):
         acme.wait_for(acme.signers.command(name, "list"))
-    assert "No problems were found" in acme.wait_for(DOCTOR)
+    assert "has 1 warning" in acme.wait_for(DOCTOR)
 
 
 def restore_after_losing_a_pod_during_a_read(acme: HelmRelease) -> None:

@@ -36,8 +36,8 @@ def test_publish_is_suggested_only_to_people_who_may_run_it() -> None:
         next_commands(org.record(), Viewer(name=name, options=" --home h")) for name in ("bob", "rita")
     )
     assert own == [("To deliver it now:", "quorumseal publish widget@1.0 --home h")]
-    assert [(label[:24], command) for label, command in others] == [
-        ("To deliver it, ask alice", "quorumseal publish widget@1.0")
+    assert [(label[:28], command) for label, command in others] == [
+        ("To deliver it now, ask alice", "quorumseal publish widget@1.0")
     ]
 
 

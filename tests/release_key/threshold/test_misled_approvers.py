@@ -55,7 +55,7 @@ def test_a_script_refuses_files_that_only_another_key_with_the_signers_name_appr
     site.org.approve(site.org.submit_request(), "alice")  # This is the real 1.0, which everybody remembers.
     again = plant_and_invalidate(site)
     for name in QUORUM.split():
-        assert "Your key never approved" in site.cli.refused(name, "approve widget@1.0 --yes").text
+        assert "never approved these files" in site.cli.refused(name, "approve widget@1.0 --yes").text
     assert site.refusals(again) == {"share.release_invalid"}
 
 
@@ -71,8 +71,8 @@ def test_a_review_marks_only_the_invalid_releases_that_the_signer_never_approved
     for version in ("1.0", "2.0"):
         org.submit_request(version=version, artifacts=(subject(content=version.encode()),))
 
-    assert "Your key never approved" not in site.cli.refused("bob", "approve widget@1.0", "no").text
-    assert "Your key never approved" in site.cli.refused("bob", "approve widget@2.0", "no").text
+    assert "never approved these files" not in site.cli.refused("bob", "approve widget@1.0", "no").text
+    assert "never approved these files" in site.cli.refused("bob", "approve widget@2.0", "no").text
 
 
 def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site: HolderHarness) -> None:
@@ -83,7 +83,7 @@ def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site
     org.change_settings(sources=None)
     revoke(site, "mallory", head)
     org.submit_request()
-    assert "Your key never approved" in site.cli.refused("bob", "approve widget@1.0 --yes").text
+    assert "never approved these files" in site.cli.refused("bob", "approve widget@1.0 --yes").text
 
 
 def test_a_release_that_outsiders_approved_does_not_hide_an_earlier_veto(site: HolderHarness) -> None:
@@ -118,18 +118,28 @@ def test_a_request_on_an_air_gapped_computer_signs_no_approval_in_a_demo(site: H
     assert [type(read_statement(item.envelope.payload)) for item in signed] == [Request]
 
 
+def test_a_script_cannot_request_another_persons_files_that_outsiders_approved(site: HolderHarness) -> None:
+    head = site.org.state.witness_state.head
+    let_bob_approve_his_requests(site)
+    site.org.add_outsiders()
+    site.org.commit(OUTSIDERS)
+    revoke(site, OUTSIDERS, head)
+
+    assert site.cli.refused("bob", "request widget@1.0 --yes").code == "request.not_repeatable"
+
+
 @pytest.mark.parametrize("origin", ["approved by outsiders", "requested with bob's name"])
 def test_a_script_that_requests_earlier_files_again_does_not_approve_them(
     site: HolderHarness, origin: str
 ) -> None:
     org, head = site.org, site.org.state.witness_state.head
     let_bob_approve_his_requests(site)
+    org.put(signer("bob bob/evil", "security managers"))
     if origin == "approved by outsiders":
         org.add_outsiders()
-        org.commit(OUTSIDERS)
+        org.commit(OUTSIDERS, requester="bob/evil")
         revoke(site, OUTSIDERS, head)
     else:
-        org.put(signer("bob bob/evil", "security managers"))
         org.submit_request("bob/evil")
         org.change()
     result = site.cli.run("bob", "request widget@1.0 --yes")
