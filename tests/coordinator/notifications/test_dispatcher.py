@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the dispatcher neither loses nor duplicates messages, and sends none about old events."""
 
+from typing import cast
+
+from coordinator.notifications.dispatcher import report_status
+from coordinator.services.context import ServiceContext
+from quorumseal.rpc.recipients import NotificationStatus
 from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, MINUTE
 from tests.harness.findings import org_with_findings
@@ -82,12 +87,36 @@ def test_a_break_glass_notification_is_sent_before_the_backlog() -> None:
     assert notifier.inbox.messages[0].release == "widget@3.0"
 
 
-def test_the_operator_is_warned_of_members_whom_break_glass_notifications_cannot_reach() -> None:
+def status_of(notifier: Notifier) -> NotificationStatus:
+    return report_status(cast(ServiceContext, notifier.host), [notifier.dispatcher])
+
+
+def test_the_status_omits_people_without_an_address_and_names_a_wrong_one_until_it_is_corrected() -> None:
     org = org_with_findings()
     notifier = Notifier(org)
     notifier.inbox.unknown |= {"dan"}
+    notifier.inbox.full = {"bob"}
+    org.submit_request()
+    notifier.dispatch()
+
+    assert status_of(notifier).reachable == {"alice", "audit", "carol", "rita"}
+    assert status_of(notifier).refused == {"bob"}
+
+    notifier.host.stored_addresses["bob"] = "bob@acme.example"
+    assert "bob" in status_of(notifier).reachable
+
+
+def test_the_status_reports_an_outage_until_a_message_gets_through() -> None:
+    org = org_with_findings()
+    notifier = Notifier(org)
+    notifier.inbox.is_down = True
+    org.submit_request()
+    notifier.dispatch()
+    assert status_of(notifier) == NotificationStatus(is_channel_down=True)
+
+    notifier.inbox.is_down = False
     notifier.dispatch(MINUTE)
-    assert "dan would not be notified of a break-glass release" in notifier.host.problems["members"]
+    assert not status_of(notifier).is_channel_down
 
 
 def test_approvers_are_invited_after_the_upload_but_break_glass_does_not_wait() -> None:
