@@ -6,8 +6,8 @@ from argparse import ArgumentParser
 
 import pytest
 
-from tests.liveness.reverts import REVERTS
 from tests.liveness.explorer import explore, summarize
+from tests.liveness.reverts import REVERTS
 
 
 def main() -> int:

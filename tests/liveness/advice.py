@@ -12,6 +12,7 @@ from tests.liveness.oracle import Goal, Need, Oracle
 from tests.liveness.organization import PHONE_USER, Organization
 
 _MAX_ROUNDS: Final = 20
+_QUEUE: Final = "quorumseal approve"
 _SUCCESSES: Final = (ExitCode.DONE, ExitCode.WAITING, ExitCode.PROVISIONAL)
 _NOT_FOLLOWED: Final = (PendingAction.VETO, PendingAction.CANNOT_FINISH)
 """Once the history is over, nobody objects to an emergency or changes the policy."""
@@ -39,7 +40,9 @@ class Duty(NamedTuple):
 class Team:
     """The people and the holders' operators, who take turns in a random order."""
 
-    def __init__(self, org: Organization, oracle: Oracle, laptops: Laptops, seed: int, trace: list[str]) -> None:
+    def __init__(
+        self, org: Organization, oracle: Oracle, laptops: Laptops, seed: int, trace: list[str]
+    ) -> None:
         self._org = org
         self._oracle = oracle
         self._laptops = laptops
@@ -51,11 +54,14 @@ class Team:
         self.last_duties: dict[str, list[Duty]] = {}
 
     def check_authors_are_told(self) -> None:
-        """A rival's files would also finish a version, so the end result cannot show that they hid a duty."""
+        """Check the duties whose absence the end result would hide, because a rival can finish first."""
         for wish in self._oracle.repeatable_by_author():
             duties = [duty for duty in self._list_duties(wish.signer) if duty.version == wish.version]
-            is_told = any(duty.action is PendingAction.REPEAT and "FILE" not in duty.command for duty in duties)
-            assert is_told, f"Forgotten files: {wish.signer} is not told to repeat {wish.version}."
+            expected = PendingAction.ESCALATE_AGAIN if wish.action.is_temporary else PendingAction.REPEAT
+            is_told = any(
+                duty.action is expected and "FILE" not in duty.command for duty in duties
+            )
+            assert is_told, f"Forgotten request: {wish.signer}'s {wish.action} of {wish.version}."
 
     def follow_advice(self) -> None:
         """Continue until nobody has anything to do, even after the veto window of any emergency."""
@@ -114,8 +120,12 @@ class Team:
         if name in self._org.holders and not self._org.awaited_holders:
             return False
 
+        duties = self._list_duties(name)
+        if duties and self._reads_screens:
+            duties = self._read_screen(name, duties)
+
         most_urgent: dict[str, Duty] = {}
-        for duty in self._list_duties(name):
+        for duty in duties:
             if duty.action not in _NOT_FOLLOWED:
                 most_urgent.setdefault(duty.version, duty)
 
@@ -135,11 +145,18 @@ class Team:
             for item in listing.json["duties"]
         ]
         self.last_duties[name] = duties
+        return duties
 
-        if duties and self._reads_screens:
-            screen = self._laptops.run(name, "quorumseal list")
-            assert duties[0].command in screen.text, f"Hidden advice: {duties[0].command}\n{screen.out}"
-            self.followed.add("screen")
+    def _read_screen(self, name: str, duties: list[Duty]) -> list[Duty]:
+        """Check that the text screen has the most urgent command, and return the duties as it words them."""
+        screen = self._laptops.run(name, "quorumseal list")
+        most_urgent = duties[0]
+        if most_urgent.command.startswith(_QUEUE) and f"{_QUEUE}\n" in screen.out:
+            self.followed.add("queue")
+            return [most_urgent._replace(command=_QUEUE)]
+
+        assert most_urgent.command in screen.text, f"Hidden advice: {most_urgent.command}\n{screen.out}"
+        self.followed.add("screen")
         return duties
 
     def _check_justified(self, duty: Duty) -> None:
@@ -154,11 +171,13 @@ class Team:
             return
 
         if duty.action is PendingAction.RERUN_JOB:
+            assert name == org.tag_pusher, f"Refused advice: {name} has no account with the CI provider."
             refusal = code_of(lambda: org.run_job(duty.version))
             assert refusal is None, f"Refused advice: {refusal}"
 
         result = self._laptops.run(name, self._laptops.fill_in(duty.command, duty.version))
-        assert result.exit in _SUCCESSES and not result.code, f"Refused advice:\n{result.out}{result.err}"
+        has_worked = result.exit in _SUCCESSES and not result.code
+        assert has_worked, f"Refused advice:\n{result.out}{result.err}"
 
         if duty.action is PendingAction.REPLACE_BUNDLE:
             release = org.find_release(duty.version)

@@ -7,12 +7,11 @@ from typing import Final, NamedTuple
 
 import pytest
 
+from quorumseal.errors import ExitCode, QuorumsealError
+from quorumseal.record.next_steps import PendingAction
 from quorumseal.replay import ceremony_state, index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.errors import ExitCode, QuorumsealError
-from quorumseal.record.next_steps import PendingAction
-from quorumseal.rules.release_validity import Validity
 from tests.harness.documents import DAY
 from tests.liveness.advice import Team
 from tests.liveness.history import History
@@ -93,7 +92,7 @@ def _explore(seed: int, trace: list[str]) -> Outcome:
         team.check_authors_are_told()
         impossible = _finish_work(history, team, laptops, trace)
 
-        if any(org.validity(version) is Validity.HELD for version in VERSIONS):
+        if any(org.is_held(version) for version in VERSIONS):
             trace.append("The holds expire.")
             org.wait(4 * DAY)
             impossible |= _finish_work(history, team, laptops, trace)
@@ -112,7 +111,9 @@ def _finish_work(history: History, team: Team, laptops: Laptops, trace: list[str
             is_explained = goal.version in reported and goal.need in _ATTEMPTS
             assert is_explained, f"Dead end: nobody is told about {goal}."
 
-        needless = reported - {goal.version for goal in unfinished}
+        # A hold would refuse every attempt anyway, so its version is judged after it has expired.
+        held = set(filter(history.org.is_held, VERSIONS))
+        needless = reported - held - {goal.version for goal in unfinished}
         assert not needless, f"False alarm: nothing is left to finish for {sorted(needless)}."
 
     for goal in sorted(unfinished):

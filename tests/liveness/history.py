@@ -11,10 +11,18 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.statements.notes import DeliveryOutcome
-from tests.harness.documents import DAY, HOUR, MINUTE, names, need, revoked_keys
+from tests.harness.documents import HOUR, MINUTE, names, need, revoked_keys
 from tests.harness.keys import key
 from tests.liveness.oracle import Oracle
-from tests.liveness.organization import ADMINISTRATORS, BUILDS, PHONE_USER, RULES, VERSIONS, Organization, files_of
+from tests.liveness.organization import (
+    ADMINISTRATORS,
+    BUILDS,
+    PHONE_USER,
+    RULES,
+    VERSIONS,
+    Organization,
+    files_of,
+)
 
 _Item = TypeVar("_Item")
 _LENGTH: Final = 18
@@ -89,7 +97,9 @@ class History:
         org = self.org
         name = self._pick(org.laptop_users)
         notes = org.request_notes("It is needed.")
-        request = org.submit_request(org.label_of(name), action, version, artifacts=files_of(version, build), notes=notes)
+        request = org.submit_request(
+            org.label_of(name), action, version, artifacts=files_of(version, build), notes=notes
+        )
         self.oracle.note_request(request)
         return f"{name} requests: {action} {version}, with the {build} build."
 
@@ -209,7 +219,9 @@ class History:
         old_label = self.org.label_of(name)
         self.oracle.note_distrust(name, key(old_label).id)
         self._replace_key(name)
-        self._adopt_changes(revoked_keys=self.org.state.policy.revoked_keys + revoked_keys(old_label, good_until))
+        self._adopt_changes(
+            revoked_keys=self.org.state.policy.revoked_keys + revoked_keys(old_label, good_until)
+        )
 
     def _adopt_changes(self, **changes: object) -> None:
         try:
@@ -267,7 +279,9 @@ class History:
         return self._pick(request for request in requests if request.action in actions)
 
     def _pick_employee(self) -> str:
-        return self._pick(name for name in self.org.laptop_users if name not in (*ADMINISTRATORS, *self._blocked))
+        return self._pick(
+            name for name in self.org.laptop_users if name not in (*ADMINISTRATORS, *self._blocked)
+        )
 
 
 def _describe(request: Request) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the real commands in this process, on the organization's clock, for people who confirm every prompt."""
+"""Runs real commands in this process, on the organization's clock, for people who confirm every prompt."""
 
 import os
 import re
@@ -120,7 +120,11 @@ class Laptops:
         home.make_directory()
         key = write_key(home.directory / "signing.key", label)
         agent_key = write_key(home.directory / "agent.key", f"{label}/witness")
-        home.write_settings(AgentSettings(name=name, organization="acme", coordinator="127.0.0.1:1", key=str(key), agent_key=agent_key))
+        home.write_settings(
+            AgentSettings(
+                name=name, organization="acme", coordinator="127.0.0.1:1", key=str(key), agent_key=agent_key
+            )
+        )
         home.write_trust(self._org.trust)
         return home
 
@@ -132,7 +136,12 @@ def open_laptops(org: Organization) -> Iterator[Laptops]:
     issuer_keys = {name: key.public_key() for name, key in org.issuer.keys.items()}
     controller, terminal = os.openpty()
 
-    with os.fdopen(controller), os.fdopen(terminal), TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
+    with (
+        os.fdopen(controller),
+        os.fdopen(terminal),
+        TemporaryDirectory() as directory,
+        pytest.MonkeyPatch.context() as patch,
+    ):
         patch.chdir(directory)
         patch.setenv("QUORUMSEAL_NO_WAIT_FOR_PEOPLE", "1")
         patch.setattr("quorumseal.rpc.grpc_client.connect", lambda *_, **__: transport)

@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.release_validity import Validity
-from quorumseal.statements.notes import Report, request_notes, require_readable
 from quorumseal.rules.admission import check_admissible
+from quorumseal.rules.release_validity import Validity
+from quorumseal.statements.notes import Report, RequestNotes, request_notes, require_readable
 from tests.harness.agents import code_of
 from tests.harness.documents import DAY
 from tests.liveness.organization import VERSIONS, Organization
@@ -62,15 +62,15 @@ class Oracle:
         self._vetoed: set[str] = set()
         """The digests of the approved releases whose version was vetoed afterward."""
         self._called_off: set[str] = set()
-        """The digests of the regular requests that were canceled, which calls off their emergencies."""
+        """The digests of the regular requests that were canceled, or that may be a thief's."""
 
     def note_request(self, request: Request) -> None:
         self._forget(lambda wish: _purpose(wish) == _purpose(request))
         self._wishes.append(request)
 
     def note_cancellation(self, request: Request) -> None:
-        self._called_off.add(request.digest)
-        self._forget(lambda wish: _purpose(wish) == _purpose(request) or self._is_called_off(wish))
+        self._forget(lambda wish: _purpose(wish) == _purpose(request))
+        self._call_off(lambda other: _purpose(other) == _purpose(request) and other.artifacts == request.artifacts)
 
     def note_veto(self, version: str) -> None:
         self._forget(lambda wish: wish.version == version and wish.action.releases)
@@ -85,6 +85,7 @@ class Oracle:
             return name in wish.requesters and key_id in keys_then
 
         self._forget(may_be_from_thief)
+        self._call_off(may_be_from_thief)
 
     def note_removal(self, name: str) -> None:
         self._forget(lambda wish: wish.signer == name and not wish.action.releases)
@@ -93,7 +94,7 @@ class Oracle:
         """Return what is still wanted, apart from what has to wait for the end of a hold."""
         goals = set()
         for wish in self._open_wishes():
-            is_held = self._org.validity(wish.version) is Validity.HELD
+            is_held = self._org.is_held(wish.version)
             if not (is_held and wish.action.releases):
                 goals.add(Goal(wish.version, Need(wish.action)))
 
@@ -102,13 +103,16 @@ class Oracle:
         return goals
 
     def repeatable_by_author(self) -> Iterator[Request]:
-        """Yield the wanted releases whose files no request has now, and whose authors may request them again."""
+        """Yield the interrupted releases and emergencies that their own signers can continue without files."""
         org = self._org
-        requested = {ceremony.request.artifacts for ceremony in org.state.open_ceremonies.values()}
+        open_requests = [ceremony.request for ceremony in org.state.open_ceremonies.values()]
         for wish in self._open_wishes():
-            is_first_approval = wish.action is Action.RELEASE and not org.find_release(wish.version)
-            is_waiting = is_first_approval and wish.artifacts not in requested
-            if is_waiting and wish.signer in org.laptop_users and self._may_repeat(wish):
+            if org.find_release(wish.version) or wish.signer not in org.laptop_users:
+                continue
+
+            open_actions = {other.action for other in open_requests if other.artifacts == wish.artifacts}
+            has_files = wish.action is Action.RELEASE or Action.RELEASE in open_actions
+            if has_files and wish.action not in open_actions and self._may_repeat(wish):
                 yield wish
 
     def is_being_stopped(self, version: str) -> bool:
@@ -121,10 +125,18 @@ class Oracle:
     def _forget(self, is_ended: Callable[[Request], bool]) -> None:
         self._wishes = [wish for wish in self._wishes if not is_ended(wish)]
 
+    def _call_off(self, is_withdrawn: Callable[[Request], bool]) -> None:
+        """End the emergencies that escalate any of the withdrawn requests."""
+        for version in VERSIONS:
+            requests = (ceremony.request for ceremony in self._org.ceremonies(version))
+            self._called_off |= {request.digest for request in requests if is_withdrawn(request)}
+        self._forget(self._is_called_off)
+
     def _may_repeat(self, wish: Request) -> bool:
         org = self._org
         key = org.ceremony_state_of(wish).ceremony.request_key
-        draft = org.draft(wish.signer, "release", wish.version, artifacts=wish.artifacts)
+        notes = RequestNotes(deadline=org.now + DAY).to_json()
+        draft = org.draft(wish.signer, wish.action, wish.version, artifacts=wish.artifacts, notes=notes)
         return code_of(lambda: check_admissible(draft, key, org.state, org.store, at=org.now)) is None
 
     def _open_wishes(self) -> Iterator[Request]:
@@ -150,7 +162,9 @@ class Oracle:
 
         release = org.find_release(version)
         validity = org.validity(version)
-        if release is None or validity in (Validity.REVOKED, Validity.HELD) or self.is_being_stopped(version):
+        if release is None or validity is Validity.REVOKED:
+            return
+        if org.is_held(version) or self.is_being_stopped(version):
             return
 
         if release.request.digest in self._vetoed:

@@ -8,7 +8,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.interop.oidc_token import JobRequestParams
 from quorumseal.kernel.documents import Subject
-from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.release_key.signing_conditions import check_may_sign, find_release_key
@@ -21,7 +21,7 @@ from quorumseal.statements.notes import TOKEN_FILE, DeliveryOutcome, Evidence, R
 from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey
 from quorumseal.threshold.acceptance import check_accepted
 from tests.harness.agents import code_of
-from tests.harness.documents import DAY, names, need, rule, signer, subject
+from tests.harness.documents import DAY, names, rule, signer, subject
 from tests.harness.in_memory_org import QUORUM, ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.key_shares import with_threshold_keys
 from tests.harness.keys import key
@@ -103,7 +103,9 @@ class Organization(InMemoryOrg):
         with_agent = (*self.laptop_users, "pub", *self.holders)
         settings = replace(
             self.issuer.settings(self.tag_pusher, "ci"),
-            agents=tuple(AgentKey(name=name, key=key(f"{self.label_of(name)}/witness")) for name in with_agent),
+            agents=tuple(
+                AgentKey(name=name, key=key(f"{self.label_of(name)}/witness")) for name in with_agent
+            ),
             targets=(replace(PYPI, break_glass=True),),
         )
 
@@ -135,6 +137,11 @@ class Organization(InMemoryOrg):
         release = self.find_release(version)
         return validity_of(release, self.state, self.store, at=self.now).condition if release else None
 
+    def is_held(self, version: str) -> bool:
+        """Return whether a hold is in effect. ``validity`` does not say so for an invalid release."""
+        holds = (commit.ceremony for commit in self.commits(version) if commit.request.action is Action.HOLD)
+        return any(hold.until and self.now < hold.until for hold in holds)
+
     def build_of(self, version: str) -> str:
         """Return the build that somebody would bring: the approved one, or else the first."""
         release = self.find_release(version)
@@ -151,12 +158,16 @@ class Organization(InMemoryOrg):
 
     def run_job(self, version: str) -> Request:
         files = files_of(version, self.build_of(version))
-        job = JobRequestParams(organization="acme", product="widget", version=version, artifacts=files, evidence={})
+        job = JobRequestParams(
+            organization="acme", product="widget", version=version, artifacts=files, evidence={}
+        )
         token = self.issuer.mint(job.audience, version, self.now)
 
         evidence = Evidence(name=TOKEN_FILE, attachment=self.attach(token))
         notes = RequestNotes(deadline=self.now + 3 * DAY, evidence=(evidence,)).to_json()
-        return self.submit_request("ci", "release", version, on_behalf_of=self.tag_pusher, artifacts=files, notes=notes)
+        return self.submit_request(
+            "ci", "release", version, on_behalf_of=self.tag_pusher, artifacts=files, notes=notes
+        )
 
     def accept_policy(self, holder: str) -> None:
         self.policies_since_acceptance[holder] = [self.state.policy]
@@ -164,7 +175,9 @@ class Organization(InMemoryOrg):
     def list_unsigned(self) -> list[CeremonyState]:
         """Return the valid releases that the release key has not signed."""
         versions = [version for version in VERSIONS if version not in self.signed]
-        valid = [self.find_release(version) for version in versions if self.validity(version) is Validity.GOOD]
+        valid = [
+            self.find_release(version) for version in versions if self.validity(version) is Validity.GOOD
+        ]
         return [release for release in valid if release]
 
     def sign_releases(self) -> None:
@@ -180,7 +193,9 @@ class Organization(InMemoryOrg):
             refusing = [holder for holder in self.holders if not self._has_accepted(holder, release)]
             if refusing:
                 reason = HolderReason.POLICY_NOT_ACCEPTED
-                self.awaited_holders[release.release] = [AwaitedHolder(name=name, reason=reason) for name in refusing]
+                self.awaited_holders[release.release] = [
+                    AwaitedHolder(name=name, reason=reason) for name in refusing
+                ]
             else:
                 self.signed.add(release.request.version)
 

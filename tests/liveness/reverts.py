@@ -22,29 +22,135 @@ class Revert(NamedTuple):
 
 
 REVERTS: Final = {
-    "a policy change ends work": Revert(PlantedBug(work.find_abandoned_work, "if attempt.ending", "if attempt.ending and not attempt.is_interrupted"), seed=-1, failure="",),
-    "an abort entry ends work": Revert(PlantedBug(work.find_abandoned_work, "if attempt.ending", "if attempt.is_interrupted"), seed=-1, failure="",),
-    "work has no owner": Revert(PlantedBug(work.newest_attempts, "request.signer, request.on_behalf_of, ", ""), seed=-1, failure="",),
-    "a decoy with other files hides a duty": Revert(PlantedBug(_DutyFinder._is_continued, "has_same_files(other, work)", "True"), seed=-1, failure="",),
-    "a hold achieves a revocation": Revert(PlantedBug(work._is_achieved, "find_covering_stop(attempt, history) is not None", "any(other.is_committed and not other.request.action.releases for other in ceremonies)"), seed=-1, failure="",),
-    "work outlasts an objection": Revert(PlantedBug(work._is_still_wanted, "(EndReason.REJECTED, EndReason.CANCELED)", "()"), seed=-1, failure="",),
-    "work outlasts a stolen key": Revert(PlantedBug(work._is_still_wanted, "_is_discredited(attempt, state, history)", "False"), seed=-1, failure="",),
-    "work outlasts its deadline": Revert(PlantedBug(_DutyFinder.for_abandoned_work, "is_in_time(work, at=self._at)", "True"), seed=-1, failure="",),
-    "a stop outlasts its requester": Revert(PlantedBug(work._is_still_wanted, "request.requesters <= members", "True"), seed=-1, failure="",),
-    "an interrupted stop pauses nothing": Revert(PlantedBug(work.has_unfinished_stop, "would_stop(work.request, release)", "False"), seed=-1, failure="",),
-    "duties skip the admission rules": Revert(PlantedBug(TrialRun._list_refusals, "refusals.append(error)", "pass"), seed=-1, failure="",),
-    "impossible work is not reported": Revert(PlantedBug(_DutyFinder._cannot_finish, "code not in _SETTLED_BY_QUORUM", "False"), seed=-1, failure="",),
-    "anyone is told to repeat an author's files": Revert(PlantedBug(_DutyFinder._request, "needs_files=True", "needs_files=False"), seed=-1, failure="",),
-    "nobody replaces an author": Revert(PlantedBug(_DutyFinder._request, "if result.admitted:", "if False:"), seed=-1, failure="",),
-    "a stop is not repeated": Revert(PlantedBug(_DutyFinder._continue, "self._repeat_stop(work)", "()"), seed=-1, failure="",),
-    "an emergency is not declared again": Revert(PlantedBug(_DutyFinder._continue, "self._escalate_again(work)", "()"), seed=-1, failure="",),
-    "a ratification is not work": Revert(PlantedBug(_DutyFinder._approve_again, "is_unratified or ", ""), seed=-1, failure="",),
-    "an invalidated release is not work": Revert(PlantedBug(_DutyFinder._approve_again, "validity in _FIXED_BY_NEW_APPROVAL", "False"), seed=-1, failure="",),
-    "a missing signature is not work": Revert(PlantedBug(_DutyFinder._approve_again, "self._cannot_be_signed()", "False"), seed=-1, failure="",),
-    "an unsigned release cannot be approved again": Revert(PlantedBug(version_conflicts._check_release, "is_outdated or ", ""), seed=-1, failure="",),
-    "a report is not work": Revert(PlantedBug(_DutyFinder.for_missing_reports, "emergency.declarations(Report)", "True"), seed=-1, failure="",),
-    "a delivery is not work": Revert(PlantedBug(_DutyFinder.for_approved_release, "self._publish()", "()"), seed=-1, failure="",),
-    "holders are not asked to accept": Revert(PlantedBug(_DutyFinder.for_approved_release, "self._attend_holders()", "()"), seed=-1, failure="",),
-    "an emergency's bundle is not replaced": Revert(PlantedBug(_DutyFinder.for_approved_release, "self._replace_bundle()", "()"), seed=-1, failure="",),
-    "a veto of approved files asks for no stop": Revert(PlantedBug(_DutyFinder.for_approved_release, "self._stop_release(self._state.policy.persons)", "()"), seed=-1, failure="",),
+    "a policy change ends work": Revert(
+        PlantedBug(
+            work.find_abandoned_work, "if attempt.ending", "if attempt.ending and not attempt.is_interrupted"
+        ),
+        seed=-1,
+        failure="",
+    ),
+    "an abort entry ends work": Revert(
+        PlantedBug(work.find_abandoned_work, "if attempt.ending", "if attempt.is_interrupted"),
+        seed=-1,
+        failure="",
+    ),
+    "work has no owner": Revert(
+        PlantedBug(work.newest_attempts, "request.signer, request.on_behalf_of, ", ""),
+        seed=-1,
+        failure="",
+    ),
+    "a decoy with other files hides a duty": Revert(
+        PlantedBug(_DutyFinder._is_continued, "has_same_files(other, work)", "True"),
+        seed=-1,
+        failure="",
+    ),
+    "a hold achieves a revocation": Revert(
+        PlantedBug(
+            work._is_achieved,
+            "find_covering_stop(attempt, history) is not None",
+            "any(other.is_committed and not other.request.action.releases for other in ceremonies)",
+        ),
+        seed=-1,
+        failure="",
+    ),
+    "work outlasts an objection": Revert(
+        PlantedBug(work._is_still_wanted, "(EndReason.REJECTED, EndReason.CANCELED)", "()"),
+        seed=-1,
+        failure="",
+    ),
+    "work outlasts a stolen key": Revert(
+        PlantedBug(work._is_still_wanted, "_is_discredited(attempt, state, history)", "False"),
+        seed=-1,
+        failure="",
+    ),
+    "work outlasts its deadline": Revert(
+        PlantedBug(_DutyFinder.for_abandoned_work, "is_in_time(work, at=self._at)", "True"),
+        seed=-1,
+        failure="",
+    ),
+    "a stop outlasts its requester": Revert(
+        PlantedBug(work._is_still_wanted, "request.requesters <= members", "True"),
+        seed=-1,
+        failure="",
+    ),
+    "an interrupted stop pauses nothing": Revert(
+        PlantedBug(work.has_unfinished_stop, "would_stop(work.request, release)", "False"),
+        seed=-1,
+        failure="",
+    ),
+    "duties skip the admission rules": Revert(
+        PlantedBug(TrialRun._list_refusals, "refusals.append(error)", "pass"),
+        seed=-1,
+        failure="",
+    ),
+    "impossible work is not reported": Revert(
+        PlantedBug(_DutyFinder._cannot_finish, "code not in _SETTLED_BY_QUORUM", "False"),
+        seed=-1,
+        failure="",
+    ),
+    "anyone is told to repeat an author's files": Revert(
+        PlantedBug(_DutyFinder._request, "needs_files=True", "needs_files=False"),
+        seed=-1,
+        failure="",
+    ),
+    "nobody replaces an author": Revert(
+        PlantedBug(_DutyFinder._request, "if result.admitted:", "if False:"),
+        seed=-1,
+        failure="",
+    ),
+    "a stop is not repeated": Revert(
+        PlantedBug(_DutyFinder._continue, "self._repeat_stop(work)", "()"),
+        seed=-1,
+        failure="",
+    ),
+    "an emergency is not declared again": Revert(
+        PlantedBug(_DutyFinder._continue, "self._escalate_again(work)", "()"),
+        seed=-1,
+        failure="",
+    ),
+    "a ratification is not work": Revert(
+        PlantedBug(_DutyFinder._approve_again, "is_unratified or ", ""),
+        seed=-1,
+        failure="",
+    ),
+    "an invalidated release is not work": Revert(
+        PlantedBug(_DutyFinder._approve_again, "validity in _FIXED_BY_NEW_APPROVAL", "False"),
+        seed=-1,
+        failure="",
+    ),
+    "a missing signature is not work": Revert(
+        PlantedBug(_DutyFinder._approve_again, "self._cannot_be_signed()", "False"),
+        seed=-1,
+        failure="",
+    ),
+    "an unsigned release cannot be approved again": Revert(
+        PlantedBug(version_conflicts._check_release, "is_outdated or ", ""),
+        seed=-1,
+        failure="",
+    ),
+    "a report is not work": Revert(
+        PlantedBug(_DutyFinder.for_missing_reports, "emergency.declarations(Report)", "True"),
+        seed=-1,
+        failure="",
+    ),
+    "a delivery is not work": Revert(
+        PlantedBug(_DutyFinder.for_approved_release, "self._publish()", "()"),
+        seed=-1,
+        failure="",
+    ),
+    "holders are not asked to accept": Revert(
+        PlantedBug(_DutyFinder.for_approved_release, "self._attend_holders()", "()"),
+        seed=-1,
+        failure="",
+    ),
+    "an emergency's bundle is not replaced": Revert(
+        PlantedBug(_DutyFinder.for_approved_release, "self._replace_bundle()", "()"),
+        seed=-1,
+        failure="",
+    ),
+    "a veto of approved files asks for no stop": Revert(
+        PlantedBug(_DutyFinder.for_approved_release, "self._stop_release(self._state.policy.persons)", "()"),
+        seed=-1,
+        failure="",
+    ),
 }
