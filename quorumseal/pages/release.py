@@ -28,7 +28,7 @@ _NORMAL_STATES: Final = (ReleaseState.WAITING, ReleaseState.APPROVED)
 
 
 class Banner(Frozen, kw_only=False):
-    """A notice at the top of the page. The text comes from Quorumseal, never from a signer."""
+    """A notice at the top of the page. The text comes from Quorumseal, but can quote a refused file name."""
 
     symbol: str
     message: str

@@ -86,7 +86,7 @@ def remark_text(step: NextStep, record: ReleaseRecord) -> str | None:
 
     match step.action:
         case PendingAction.WAIT:
-            return f"{request_name(record, request)} has to wait."
+            return f"Any further approval of {release} has to wait."
         case PendingAction.REPORT:
             return f"The break-glass release of {release} needs an incident report."
         case PendingAction.REPLACE_BUNDLE:

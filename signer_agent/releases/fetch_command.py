@@ -24,7 +24,7 @@ from quorumseal.system.files import check_usable_names, on_os_error, replace_fil
 from quorumseal.terminal.duty_text import duty_commands
 from quorumseal.terminal.record_screen import draw_verdict
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.summary_line import verdict_line
+from quorumseal.terminal.summary_line import is_being_stopped, verdict_line
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.air_gap.transfer import write_log_export
@@ -156,9 +156,10 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
     if signatures:
         name = shell_quote(signatures)
         screen.say(Severity.FACT, f"Also downloaded {name}, for verification with other tools.")
-    screen.add(
-        f"Distribute {'all of these' if signatures else 'both'} files together with the release files."
-    )
+    if not is_being_stopped(record):
+        screen.add(
+            f"Distribute {'all of these' if signatures else 'both'} files together with the release files."
+        )
     if published.signing_delay is not None:
         screen.say(Severity.WARNING, _explain_missing_signatures(record, published.signing_delay))
 

@@ -40,8 +40,8 @@ def run(options: Options) -> int:
         record = context.record(options.release)
         stops = stops_of(context.agent, (request.digest for request in record.requests))
         stops += [veto.stored for veto in list_vetoes(context.agent.history, *options.release)]
-        report = examine_stops(context.agent, stops)
         if context.as_json:
+            report = examine_stops(context.agent, stops)
             answer = {"record": plain(record), "current": context.agent.is_current}
             answer["awaited_holders"] = plain(
                 [holder for step in record.next_steps for holder in step.holders]

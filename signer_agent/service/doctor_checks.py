@@ -60,11 +60,11 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
         if agent.replica.state is not None:
             for check in (
                 _examine_outbox,
+                _examine_duties,
                 _examine_key_status,
                 _examine_witness,
                 _examine_policy,
                 _examine_release_keys,
-                _examine_duties,
                 _examine_holder,
                 _examine_publisher,
             ):

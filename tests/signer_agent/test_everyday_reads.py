@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import pytest
 
+from quorumseal.errors import exit_code_of
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.policy.fingerprints import joint_fingerprint
@@ -45,14 +46,14 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         read.extend(found := find(replica, label, **bounds))
         return found
 
-    def measure(name: str, who: str, line: str) -> None:
+    def measure(name: str, who: str, line: str, exit_code: int = 0) -> None:
         people.agent_factory.synced(who)  # Catching up naturally depends on what has happened since.
 
         # A real command starts with an empty cache. Here, earlier tests would otherwise decide when the cache
         # overflows, and so which policies the command must read again.
         _policy_cache.clear()
         read.clear()
-        people.run(who, line)
+        people.run(who, line, exit_code=exit_code)
         counts[name] = len(read)
 
     def put_proposal(proposal: Any) -> None:
@@ -79,7 +80,7 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         measure(f"review {action}", "alice", f"{action} widget@{year}.{number} --reason Broken. --yes")
     measure("policy show", "alice", "policy show --json")
     measure("policy keys", "alice", "policy show --keys")
-    measure("request queue", "alice", "request")
+    measure("request queue", "alice", "request", exit_code_of("release.unknown"))
     confirmed = f"--key {name}/{joint_fingerprint(key(name), key(f'{name}/witness'))}"
     for change, whom, options in ("add", f"{name} security", confirmed), ("remove", name, ""):
         measure(change, "alice", f"team {change} {whom} {options} --yes")

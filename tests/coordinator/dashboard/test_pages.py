@@ -143,7 +143,8 @@ def test_hostile_text_is_escaped_and_adds_no_html_elements() -> None:
         return re.findall(r"<[^>]*>", html), html
 
     tags, html = elements(HOSTILE)
-    assert tags == elements(tuple(f"plain {number}" for number in range(len(HOSTILE))))[0]
+    # With a "$", the rules refuse the plain file names too, so both pages explain a refusal.
+    assert tags == elements(tuple(f"plain ${number}" for number in range(len(HOSTILE))))[0]
     assert "{{ 7 * 7 }}" in html
     assert "⟨U+202E⟩gnp.exe⟨U+001B⟩" in html
     assert not set(html) & set("\u202e\x1b\x00")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the agent's screens repeat the duties, even if the coordinator is hostile."""
 
+import re
 from unittest.mock import Mock
 
 import pytest
@@ -44,6 +45,7 @@ def test_an_interrupted_hold_is_visible_and_its_release_has_no_check_mark(
 
     assert "The hold on widget 1.0 was interrupted by a policy change." in text
     assert HOLD in text
+    assert "Distribute" not in text
     assert "✓ widget" not in text
 
 
@@ -82,6 +84,16 @@ def test_administrators_see_the_rule_that_keeps_work_from_finishing(people: CliO
 
     assert "widget 1.0 cannot be finished. Too few eligible approvers" in text
     assert text.endswith("quorumseal policy edit")
+
+
+def test_show_names_the_hold_that_a_ratification_has_to_wait_for(people: CliOrg) -> None:
+    people.org.release(action="break-glass")
+    people.org.release(action="hold")
+
+    text = people.run("rita", "show widget@1.0").text
+
+    assert re.search(r"has to wait\. The request[^.]* hold", text)
+    assert "quorumseal request" not in text
 
 
 def test_show_says_to_rerun_an_interrupted_job(people: CliOrg) -> None:
