@@ -9,7 +9,7 @@ from contextlib import closing
 from datetime import UTC, datetime
 from typing import Final
 
-from coordinator.commands import key_holders, release_pipeline
+from coordinator.commands import key_holders, mail_setup, release_pipeline
 from coordinator.commands.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
 from coordinator.commands.new_data_dir import (
     JOB_KEY,
@@ -78,7 +78,12 @@ _WITHOUT_STATUS_URL: Final = (
 
 
 class Options(
-    CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions, key_holders.HolderOptions
+    CommandOptions,
+    DataDirOption,
+    LayoutOptions,
+    release_pipeline.PipelineOptions,
+    key_holders.HolderOptions,
+    mail_setup.MailOptions,
 ):
     """The options of ``quorumseal coordinator init``."""
 
@@ -109,6 +114,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
     key_holders.add_holder_options(parser)
     release_pipeline.add_pipeline_options(parser)
+    mail_setup.add_mail_options(parser)
     add_layout_options(parser)
     add_directory_option(parser)
 
@@ -131,6 +137,7 @@ def run(options: Options) -> int:
         write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
+            mail_setup.set_up_mail(options, invitations, transaction, directory.settings_file)
             if options.job:
                 voucher = invitations.pop(release_pipeline.JOB_MACHINE).key
                 release_pipeline.enroll_job_machine(transaction, settings, voucher)
@@ -145,7 +152,7 @@ def run(options: Options) -> int:
             {"done": True, **places, "invitations": lines, "workflows": workflows, "warnings": warnings}
         )
     else:
-        _draw(settings, config, invitations, workflows, warnings)
+        _draw(settings, config, invitations, workflows, warnings, mail=mail_setup.describe_mail(options))
     return ExitCode.DONE
 
 
@@ -207,6 +214,8 @@ def _draw(
     invitations: Mapping[str, Invitation],
     workflows: Mapping[str, str],
     warnings: list[str],
+    *,
+    mail: str,
 ) -> None:
     policy = config.settings
     screen, directory = Screen(sys.stdout), settings.directory
@@ -218,6 +227,7 @@ def _draw(
         screen.say(Severity.WARNING, warning)
     dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
     screen.say(Severity.FACT, dependency.format(url=policy.status_url))
+    screen.say(Severity.FACT, mail)
     for file, text in workflows.items():
         sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}\n")
         screen.say(Severity.WAITING, _SET_SOURCE)

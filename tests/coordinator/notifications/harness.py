@@ -80,8 +80,9 @@ class Notifier:
     def phone_link(self, request: str, name: str) -> str:
         return passkey_link(cast(ServiceContext, self.host), "https://approve.acme.example", request, name)
 
-    def message(self, name: str) -> Message:
-        (found,) = (message for message in self.inbox.messages if name in message.to)
+    def message(self, name: str, kind: str | None = None) -> Message:
+        own = (message for message in self.inbox.messages if name in message.to)
+        (found,) = (message for message in own if kind in (None, message.notification.kind))
         return found
 
 

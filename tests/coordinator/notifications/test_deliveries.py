@@ -45,18 +45,19 @@ def test_a_ratification_does_not_announce_the_same_delivery_again() -> None:
     report(org, request, "started delivered")
     assert "Reported as delivered to index: widget 1.0" in notifier.dispatch(MINUTE)
     org.release()
-    assert list(notifier.dispatch(MINUTE)) == ["Ratified: widget 1.0"]
+    assert set(notifier.dispatch(MINUTE)) == {"Ratified: widget 1.0", "Action needed: widget 1.0"}
+    assert notifier.message("rita", "duties").command == "quorumseal fetch widget@1.0"
 
 
 def test_approvers_are_asked_to_publish_if_no_delivery_starts_within_two_hours() -> None:
     org, notifier, request = approved()
     assert notifier.dispatch(HOUR) == {}
-    assert notifier.dispatch(HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
+    assert notifier.dispatch(HOUR) == {"Action needed: widget 1.0": APPROVERS}
     assert notifier.message("bob").command == "quorumseal publish widget@1.0"
     assert notifier.dispatch(DAY) == {}
     publish(org, request)
     assert notifier.dispatch(MINUTE) == {}
-    assert notifier.dispatch(2 * HOUR) == {"Reminder: Ready to publish: widget 1.0": APPROVERS}
+    assert notifier.dispatch(2 * HOUR) == {"Action needed: widget 1.0": APPROVERS}
 
 
 def test_one_notification_covers_all_targets_that_wait_for_publish() -> None:
@@ -64,15 +65,17 @@ def test_one_notification_covers_all_targets_that_wait_for_publish() -> None:
     notifier = Notifier(org)
     org.release()
     notifier.dispatch(MINUTE)
-    assert notifier.dispatch(2 * HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
-    lines = notifier.message("bob").notification.paragraphs[0].splitlines()
-    assert [line.partition(":")[0] for line in lines] == ["index", "site"]
+    assert notifier.dispatch(2 * HOUR) == {"Action needed: widget 1.0": APPROVERS}
+    assert notifier.message("bob").command == "quorumseal publish widget@1.0"
 
 
 def test_a_third_failed_delivery_prompts_for_publish_and_whoever_runs_it_is_told_the_result() -> None:
     org, notifier, request = approved()
     report(org, request, "started failed " * 3)
-    assert notifier.dispatch() == {"Delivery to index failed: widget 1.0": f"{APPROVERS} rita"}
+    assert notifier.dispatch(MINUTE) == {
+        "Delivery to index failed: widget 1.0": "rita",
+        "Action needed: widget 1.0": APPROVERS,
+    }
     assert notifier.message("bob").command == "quorumseal publish widget@1.0"
     assert notifier.dispatch(DAY) == {}
     publish(org, request)

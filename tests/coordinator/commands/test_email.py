@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the operator's side of email: ``coordinator init``, ``coordinator email``, and ``doctor``."""
+
+from pathlib import Path
+
+import pytest
+
+from coordinator.notifications.dispatcher import find_settings
+from coordinator.server.coordinator import running
+from quorumseal.channels.email_channel import EmailChannel
+from tests.coordinator.notifications.harness import mail_receiver
+from tests.harness.documents import sign
+from tests.harness.operator_cli import (
+    DIRECTORY,
+    THREE,
+    add_setting,
+    copy_log,
+    run_operator_command,
+    set_up,
+    set_up_with_log,
+    settings,
+)
+from tests.harness.waiting import eventually
+
+pytestmark = pytest.mark.slow
+ALICE = "--email alice=alice@acme.example"
+
+
+@pytest.mark.parametrize(
+    ("server", "security"),
+    [
+        ("localhost:25", "plain"),
+        ("smtp.acme.example:25", "starttls"),
+        ("smtp.acme.example:465", "tls"),
+        ("me@acme.example@localhost:25 --smtp-password-file password", "starttls"),
+    ],
+)
+def test_init_encrypts_email_except_to_a_local_server_without_a_login(server: str, security: str) -> None:
+    Path("password").write_text("hunter2")
+    set_up(f"{ALICE} --smtp {server}")
+
+    notifications = find_settings(DIRECTORY / "coordinator.toml")
+    assert notifications is not None
+    channel = notifications.channels["mail"]
+    assert isinstance(channel, EmailChannel)
+    assert channel.security == security
+    assert channel.sender == "quorumseal@acme.example"
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        (ALICE, "needs both --email and --smtp"),
+        ("--email zoe=zoe@acme.example --smtp localhost:25", "not an initial signer"),
+        (f"{ALICE} --smtp me@localhost:25", "both a user and a password"),
+        (f"{ALICE} --smtp me@localhost:25 --smtp-password-file absent", "Cannot read"),
+    ],
+)
+def test_init_creates_nothing_if_email_could_not_work(options: str, reason: str) -> None:
+    assert reason in run_operator_command(f"coordinator init acme {THREE} {options}", exit_code=2).text
+    assert not DIRECTORY.exists()
+
+
+def test_a_new_address_gets_email_without_a_restart() -> None:
+    with mail_receiver() as server:
+        org = set_up_with_log(f"{ALICE} --smtp 127.0.0.1:{server.port}")
+        with running(settings()) as coordinator:
+            eventually(lambda: coordinator.context.get_notification_status().reachable == {"alice"})
+            run_operator_command("coordinator email bob=bob@acme.example")
+
+            coordinator.writer.clock.record_agreement()
+            org.now = coordinator.writer.clock.now()
+            coordinator.context.submit(sign(org.draft(version="2.0"), "rita"), [])
+            eventually(lambda: len(server.mails) == 2)
+
+    assert {mail["To"] for mail in server.mails} == {"alice@acme.example", "bob@acme.example"}
+
+
+def test_the_operator_can_remove_an_address_but_not_change_one_from_the_settings_file() -> None:
+    set_up(f"{ALICE} --smtp localhost:25")
+    add_setting('to.bob = "bob@acme.example"')
+
+    assert "to.bob" in run_operator_command("coordinator email bob=new@acme.example", exit_code=2).text
+    assert run_operator_command("coordinator email --remove alice --json").json["addresses"] == {}
+
+
+def test_doctor_names_a_dead_mail_server_missing_addresses_and_work_that_cannot_finish() -> None:
+    org = set_up_with_log(f"{ALICE} --smtp 127.0.0.1:1")
+    org.submit_request(version="2.0")
+    org.change()
+    org.block("dan", "alice bob")
+    org.block("carol", "alice bob")
+    run_operator_command(f"coordinator restore {copy_log(org, 'second.transfer')}")
+
+    text = run_operator_command("doctor", exit_code=3).text
+    assert "The mail server 127.0.0.1:1 is not reachable" in text
+    assert "bob, carol, dan, and rita would not be notified" in text
+    assert "widget 2.0 cannot be finished" in text
