@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which releases the coordinator reports as lacking their signature."""
 
+from typing import cast
+
 from coordinator.publishing.export_progress import CURSOR_KEY, ExportCursor, ExportRecord, store_export
 from coordinator.publishing.signing_facts import find_unsigned_releases
+from coordinator.services.context import ServiceContext
 from quorumseal.kernel.documents import write_file
 from quorumseal.release_key import DIRECTORY
 from tests.coordinator.fake_context import FakeContext
@@ -17,7 +20,7 @@ def test_a_release_is_not_reported_if_it_is_signed_or_older_than_its_key() -> No
     signed = org.release("2.0")
     unsigned = org.release("3.0")
 
-    context = FakeContext(org)
+    context = cast(ServiceContext, FakeContext(org))
     for request in (old, signed, unsigned):
         record = ExportRecord(
             request=request.digest, key=threshold_key("bob dan").key, is_done=request is signed

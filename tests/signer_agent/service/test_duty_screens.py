@@ -16,6 +16,7 @@ from tests.harness.key_shares import with_threshold_keys
 from tests.rules.delivery_helpers import report, with_targets
 
 WITH_KEY: pytest.MarkDecorator = pytest.mark.policy(**with_threshold_keys(widget="bob dan"))
+WITH_TARGETS: pytest.MarkDecorator = pytest.mark.policy(**with_targets())
 HOLD = "quorumseal hold widget@1.0 --reason TEXT"
 
 
@@ -92,7 +93,7 @@ def test_show_names_the_hold_that_a_ratification_has_to_wait_for(people: CliOrg)
 
     text = people.run("rita", "show widget@1.0").text
 
-    assert re.search(r"has to wait\. The request[^.]* hold", text)
+    assert re.search(r"has to wait\. The request .*, which is on hold", text)
     assert "quorumseal request" not in text
 
 
@@ -202,7 +203,7 @@ def test_the_signer_of_a_dropped_cancellation_is_not_told_to_repeat_the_request(
     assert commands_of(people, "rita") == []
 
 
-@pytest.mark.policy(**with_targets())
+@WITH_TARGETS
 def test_the_duty_to_replace_an_emergency_bundle_ends_when_the_ratified_one_is_fetched(
     people: CliOrg,
 ) -> None:
