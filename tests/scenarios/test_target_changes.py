@@ -46,7 +46,7 @@ def test_a_release_reaches_a_later_target_only_after_a_new_approval(team: Proces
         team.run(name, "approve widget@1.0 --yes")
     team.add_publisher(TARGET)
     refused = team.run("bob", "publish widget@1.0 --yes", exit_code=3)
-    assert refused.text.endswith("quorumseal request widget@1.0"), refused.text
+    assert refused.text.endswith("quorumseal request widget@1.0 FILE")  # Only Alice can omit the files.
 
     team.run("alice", "request widget@1.0 --yes")
     for name in "alice", "bob", "carol":  # With --yes, a request does not approve the files that it reuses.
