@@ -356,10 +356,9 @@ class _DutyFinder:
         )
         if commit is None or late_vetoes(newest.request, self._history, self._state.policy):
             return
-        if (
-            validity_of(newest, self._state, self._history, at=self._at).condition
-            is not Validity.AWAITS_WITNESS
-        ):
+
+        validity = validity_of(newest, self._state, self._history, at=self._at)
+        if validity.condition is not Validity.AWAITS_WITNESS:
             return
 
         absent = [name for name in commit.witnesses if self._state.needs_cosignature_from(name)]
