@@ -53,7 +53,7 @@ def test_init_encrypts_email_except_to_a_local_server_without_a_login(server: st
         (ALICE, "needs both --email and --smtp"),
         ("--email zoe=zoe@acme.example --smtp localhost:25", "not an initial signer"),
         (f"{ALICE} --smtp me@localhost:25", "both a user and a password"),
-        (f"{ALICE} --smtp me@localhost:25 --smtp-password-file absent", "Cannot read"),
+        (f"{ALICE} --smtp me@localhost:25 --smtp-password-file absent", "cannot be read"),
     ],
 )
 def test_init_creates_nothing_if_email_could_not_work(options: str, reason: str) -> None:

@@ -108,11 +108,12 @@ def test_all_members_are_notified_of_each_step_of_a_break_glass_release() -> Non
     assert "LURE" not in repr(notifier.inbox.messages)
     org.wait(10 * MINUTE)
     assert notifier.dispatch(MINUTE) == {
-        "Break-glass release is waiting for a witness: widget 1.0": all_of_them
+        "Break-glass release is waiting for a witness: widget 1.0": all_of_them,
+        "Action needed: widget 1.0": "rita",
     }
     org.cosign_checkpoint()
     counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
-    assert notifier.dispatch() == {counts: all_of_them, "Action needed: widget 1.0": "rita"}
+    assert notifier.dispatch() == {counts: all_of_them}
     assert notifier.dispatch(35 * HOUR) == {}
     assert notifier.dispatch(2 * HOUR) == {
         f"Reminder: {counts}": all_of_them,

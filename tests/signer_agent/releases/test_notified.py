@@ -46,3 +46,17 @@ def test_doctor_names_what_keeps_people_from_being_notified(
 
     messages = [result.message for result in examine_notifications(agent)]
     assert messages == [f"The coordinator reports that {report}" for report in reports]
+
+
+def test_team_add_sends_the_address_with_the_invitation(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sent = {}
+    monkeypatch.setattr(
+        people.link, "create_invitation", lambda name, _code, _page, email: sent.update({name: email})
+    )
+
+    result = people.run("alice", "team add erin security --email erin@acme.example --yes", exit_code=5)
+
+    assert sent == {"erin": "erin@acme.example"}
+    assert "team add erin security --email erin@acme.example" in result.text
