@@ -70,7 +70,7 @@ def invite_as(
     key: Key,
     *,
     page: str | None,
-    email: str | None,
+    email: str | None = None,
     at: datetime,
 ) -> None:
     """Store an administrator's invitation in place of their earlier invitations for the same name.
