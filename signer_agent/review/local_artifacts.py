@@ -98,7 +98,7 @@ def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:
         if not file.matches:
             source = quote_untrusted_name(_source(file))
             reason = f"Nothing was signed, because {source} does not match the requested hash"
-            next_step = "Check that you specified the correct file."
+            next_step = "Check that this is the correct file. If it belongs to another version, move it away."
             next_step += " If your copy is correct, reject the request:" if reject_command else ""
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")
         check_not_manifest(file.path, file.sha256, file.artifact.name)

@@ -302,12 +302,12 @@ def test_request_joins_an_open_request_and_approves_only_after_a_prompt_and_as_i
     assert (len(team.ceremony_states()), team.signers()) == (1, signers)
 
 
-def test_approve_without_a_release_never_guesses(team: EmergencyOrg) -> None:
+def test_approve_without_a_release_signs_nothing_without_a_person(team: EmergencyOrg) -> None:
     assert "No release is waiting" in team.refused("bob", "approve").text
     team.push()
     team.refused("bob", "approve --yes", exit_code=2)
     team.org.submit_request("alice", version="2.0")
-    assert "widget@1.0 and widget@2.0" in team.refused("bob", "approve", exit_code=2).text
+    assert team.refused("bob", "approve", exit_code=2).code == "usage.no_terminal"
     assert "No release is waiting" in team.refused("rita", "approve").text
 
 

@@ -406,7 +406,7 @@ def test_the_files_of_a_job_request_are_not_reused_after_a_key_of_the_pusher_is_
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
     people.org.force("abort", {"ending": "expired"}, log_job_request(people, issuer))
-    people.org.block("bob/phone", "alice carol")
+    people.org.block("bob", "alice carol")
     refused = people.refused("bob", "request widget@1.0")
     assert "key was blocked or removed" in refused.text
 

@@ -126,7 +126,8 @@ def test_a_script_that_requests_earlier_files_again_does_not_approve_them(
     let_bob_approve_his_requests(site)
     if origin == "approved by outsiders":
         org.add_outsiders()
-        org.commit(OUTSIDERS)
+        org.put(signer("bob bob/evil", "security managers"))
+        org.commit(OUTSIDERS, requester="bob/evil")
         revoke(site, OUTSIDERS, head)
     else:
         org.put(signer("bob bob/evil", "security managers"))

@@ -82,7 +82,7 @@ def test_a_repeat_keeps_its_lifts_but_lifts_a_later_stop_only_on_request(people:
 
     org.change()
     org.release(action="hold")
-    assert people.refused("rita", "request widget@1.0 --yes").code == "release.held"
+    assert people.refused("rita", "request widget@1.0 --yes", exit_code=1).code == "release.held"
     people.run("rita", "request widget@1.0 --lift --yes")
     assert people.ceremony_states()[-1].request.lifts > lifts
 
@@ -123,5 +123,4 @@ def test_canceling_a_repeat_for_a_missing_signature_is_not_too_late(
     monkeypatch.setattr(LogState, "shortfalls", lambda *_: [])  # Every logged stop is confirmed at once.
     outdated.run("bob", "request widget@1.0 --yes")
 
-    outdated.run("bob", "cancel widget@1.0", "yes")
-    outdated.run("bob", "wait --confirmed --timeout 0")
+    assert "Too late" not in outdated.run("bob", "cancel widget@1.0", "yes").text

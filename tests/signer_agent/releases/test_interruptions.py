@@ -27,7 +27,7 @@ WITHOUT_DAN: dict[str, Any] = {
 def approved(people: CliOrg) -> CliOrg:
     """rita has requested widget 1.0 with a reason, and alice has approved it."""
     people.run("rita", f"request widget@1.0 {ARTIFACT} --reason Faster. --yes")
-    people.run("alice", "approve widget@1.0 --reason Reviewed. --yes")
+    people.run("alice", "approve widget@1.0 --reason Reviewed.", "yes")
     return people
 
 
@@ -134,7 +134,7 @@ def test_approving_a_new_request_after_a_dropped_veto_needs_a_reason(
     end_request(approved, "cancellation")
     approved.build(content)
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
-    approved.run("alice", "approve widget@1.0 --yes")
+    approved.run("alice", "approve widget@1.0", "yes")
 
     refused = approved.run("carol", "approve widget@1.0 --yes", exit_code=3)
     assert "carol rejected this version, but that rejection is not in the log" in refused.text
@@ -198,6 +198,7 @@ def test_an_invalidated_release_with_unreadable_notes_does_not_block_the_others(
     org.force("commit", None, unreadable)
     org.cosign_checkpoint()
     org.submit_request(version="2.0")
+    (people.directory / ARTIFACT).unlink()
     revoke_dans_key(people, good_until)
     people.run("rita", "request", "yes", "yes")
     assert people.refused("rita", "request widget@6.6 --yes").code == "statement.unreadable"
@@ -268,3 +269,10 @@ def test_a_dropped_cancellation_objects_to_the_requesters_older_request(people: 
     people.org.approve(withheld)
 
     assert "the request was APPROVED" in people.run("rita", "list").text
+
+
+def test_a_repeat_is_refused_while_a_different_local_file_has_the_same_name(approved: CliOrg) -> None:
+    approved.org.change()
+    approved.build(b"the next version")
+
+    assert "move it away" in approved.refused("rita", "request widget@1.0 --yes").text

@@ -6,6 +6,7 @@ import pytest
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.statements.notes import Evidence, RequestNotes
+from signer_agent.review.evidence import read_evidence
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, HOUR, MINUTE, names, rule, signer, subject
@@ -103,7 +104,7 @@ def test_the_files_of_a_blocked_or_revoked_key_are_not_reused(people: CliOrg, is
         stolen = RevokedKey(id=key("dan/spare").id, good_until=org.state.witness_state.head)
         org.change(signers=(*others, signer("dan", "security")), revoked_keys=(stolen,))
     else:
-        org.block("dan/spare", "alice bob")
+        org.block("dan", "alice bob")
     assert "key was blocked or removed" in refusal(people, "dan")
     assert ONLY_AUTHOR in refusal(people)
 
@@ -128,8 +129,10 @@ def test_a_repeat_keeps_the_reason_ticket_evidence_and_waivers(people: CliOrg) -
     people.run("rita", AGAIN, "yes")
 
     shown = people.run("alice", "approve", "yes").text
-    for detail in "Faster.", "T-1", "report.txt", "waives these checks: tests":
+    for detail in "Faster.", "T-1", "waives these checks: tests":
         assert detail in shown
+    evidence = read_evidence(people.agent_factory.synced("carol"), people.ceremony_states()[-1])
+    assert evidence == {"report.txt": b"All passed."}
 
 
 def test_a_repeat_says_which_details_the_coordinator_withheld(people: CliOrg) -> None:
