@@ -376,7 +376,7 @@ def test_an_emergency_can_be_ratified_although_an_earlier_one_was_vetoed(team: E
     team.org.wait(MINUTE)
     team.org.cosign_checkpoint("pub")
     team.org.force("abort", {"ending": "expired"}, regular)
-    assert "the ratification for widget 1.0: quorumseal request widget@1.0" in team.run("alice", "list").text
+    assert "trusted copies of the files: quorumseal request widget@1.0 FILE" in team.run("alice", "list").text
     team.run("alice", "request widget@1.0 --no-approve", "yes")
     assert team.summary()[-1] == "release open"
 
@@ -425,7 +425,8 @@ def test_an_interrupted_revocation_is_listed_and_its_new_approvals_add_up(team: 
         team.run(name, "revoke widget@1.0 --reason Bad.", "yes")
     assert "quorumseal revoke widget@1.0" in team.refused("carol", "approve", exit_code=2).text
     team.org.change()
-    assert team.run("carol", "list").text.count("The revocation of widget 1.0 was interrupted") == 1
+    listed = team.run("carol", "list").text
+    assert listed.count("The revocation of widget 1.0 was interrupted") == 2, "one duty, and one row"
     team.run("alice", "revoke widget@1.0 --reason Bad.", "yes")
     text = team.run("bob", "revoke widget@1.0 --reason Bad.", "yes").text
     assert "The revocation of widget 1.0 is waiting for carol" in text
@@ -434,7 +435,7 @@ def test_an_interrupted_revocation_is_listed_and_its_new_approvals_add_up(team: 
 def test_a_departure_warns_of_an_interrupted_request_and_show_says_what_to_do(team: EmergencyOrg) -> None:
     team.org.submit_request("rita")
     team.org.change()
-    assert "ends the request for widget@1.0" in team.run("alice", "team remove rita", "", exit_code=None).text
+    assert "widget 1.0 needs a new request" in team.run("alice", "team remove rita", "", exit_code=None).text
     team.org.change(signers=tuple(own for own in team.org.state.policy.signers if own.name != "rita"))
     assert "quorumseal request widget@1.0 FILE" in team.run("bob", "show widget@1.0", exit_code=None).text
 

@@ -82,7 +82,7 @@ def test_a_repeat_keeps_its_lifts_but_lifts_a_later_stop_only_on_request(people:
 
     org.change()
     org.release(action="hold")
-    assert people.refused("rita", "request widget@1.0 --yes", exit_code=1).code == "release.held"
+    assert people.refused("rita", "request widget@1.0 --yes", exit_code=4).code == "release.held"
     people.run("rita", "request widget@1.0 --lift --yes")
     assert people.ceremony_states()[-1].request.lifts > lifts
 

@@ -45,6 +45,6 @@ def test_everyone_learns_who_must_ratify_an_emergency_before_they_sign_it(people
     assert "unless it is ratified by alice and 1 of carol or dan." in declared
     assert "so you cannot ratify it" in declared
 
-    reviewed = people.refused("alice", "approve", "no").text
-    assert "unless it is ratified by you and 1 of carol or dan." in reviewed
+    reviewed = people.refused("carol", "approve", "no").text
+    assert "unless it is ratified by alice and 1 of you or dan." in reviewed
     assert "so bob cannot ratify it" in reviewed
