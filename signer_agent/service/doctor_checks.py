@@ -45,6 +45,7 @@ from signer_agent.publisher.write_access import find_directory, read_write_acces
 from signer_agent.release_key.threshold.accept_command import open_share
 from signer_agent.releases.awaited_holders import fetch_waits
 from signer_agent.releases.duties import duties_of, read_unfinished
+from signer_agent.releases.notified import examine_notifications
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_cosigner_name
 from signer_agent.service.holder_duties import describe_unaccepted
@@ -60,13 +61,14 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
         if agent.replica.state is not None:
             for check in (
                 _examine_outbox,
+                _examine_duties,
                 _examine_key_status,
                 _examine_witness,
                 _examine_policy,
                 _examine_release_keys,
-                _examine_duties,
                 _examine_holder,
                 _examine_publisher,
+                examine_notifications,
             ):
                 yield from _run_check(check, agent)
 

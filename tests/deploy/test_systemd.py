@@ -77,7 +77,7 @@ class Deployment:
 
     def check_health(self) -> None:
         doctor = command(DEPLOY, "as-coordinator quorumseal doctor")
-        self.server.wait_for(f"{doctor} | tee /dev/stderr | grep 'No problems were found'")
+        self.server.wait_for(f"{doctor} | tee /dev/stderr | grep 'has 1 warning'")
 
     def code(self) -> str:
         return find(r"--code (\S+)", self.signers.run("alice", "policy show"))

@@ -33,7 +33,7 @@ def test_approvers_are_notified_of_a_request_immediately_and_once() -> None:
     notifier = Notifier(org)
     org.submit_request()
     assert notifier.dispatch() == {"Please review widget 1.0": "alice bob carol dan"}
-    assert notifier.message("carol").command == "quorumseal review widget@1.0"
+    assert notifier.message("carol").command == "quorumseal approve widget@1.0"
     assert notifier.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
     assert notifier.dispatch(HOUR) == {}
 
@@ -112,7 +112,7 @@ def test_all_members_are_notified_of_each_step_of_a_break_glass_release() -> Non
     }
     org.cosign_checkpoint()
     counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
-    assert notifier.dispatch() == {counts: all_of_them}
+    assert notifier.dispatch() == {counts: all_of_them, "Action needed: widget 1.0": "rita"}
     assert notifier.dispatch(35 * HOUR) == {}
     assert notifier.dispatch(2 * HOUR) == {
         f"Reminder: {counts}": all_of_them,
@@ -129,7 +129,7 @@ def test_approvers_are_reminded_to_ratify_before_a_break_glass_release_expires()
     notifier = Notifier(org)
     org.release(action="break-glass")
     notifier.dispatch(MINUTE)
-    assert "Someone must request the ratification of widget 1.0" in repr(notifier.message("rita"))
+    assert "Someone must request the ratification of widget 1.0" in repr(notifier.message("rita", "duties"))
     org.submit_request()
     invitation = "Please ratify the break-glass release of widget 1.0"
     assert invitation in notifier.dispatch()
@@ -194,10 +194,10 @@ def test_reminders_before_a_timeout_go_to_needed_approvers() -> None:
         "Still waiting for approval: the release of widget 1.0": "rita",
     }
     assert notifier.dispatch(34 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
-    assert notifier.dispatch(DAY) == {"widget 1.0 expired": "rita"}
+    assert notifier.dispatch(DAY) == {"widget 1.0 expired": "alice rita"}
     expired = notifier.message("rita").notification
     assert expired.command == "quorumseal request widget@1.0"
-    assert expired.paragraphs[1].startswith("The coordinator keeps any uploaded files until ")
+    assert expired.paragraphs[1] == "To request it again, rita can run:"
 
 
 def test_a_timeout_extension_notifies_the_pending_approvers() -> None:
@@ -279,45 +279,46 @@ def test_break_glass_notifications_are_sent_even_under_unreadable_policy_setting
     org.change_by_newer_version()
     notifier.dispatch()
     org.force_request("rita", "break-glass")
-    assert notifier.dispatch()["Break-glass: review widget 1.0 now"] == "alice bob carol dan"
+    assert notifier.dispatch()["Break-glass: widget 1.0 was requested"] == EVERYBODY
     assert not notifier.host.problems
 
 
-def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_requests() -> None:
+def test_the_invitation_to_a_hold_has_the_command_that_supports_it() -> None:
     org = org_with_findings()
     notifier = Notifier(org)
-    requests = [
-        org.approve(org.submit_request(version=version), "alice") for version in ("1.0", "2.0", "3.0")
-    ]
+    org.release()
+    org.submit_request(action="hold")
     notifier.dispatch()
-    org.change()
-    assert notifier.dispatch(MINUTE) == {
-        "acme has a new policy": EVERYBODY,
-        "Resume 3 requests after a policy change": "rita",
-    }
-    assert notifier.inbox.messages[-1].command == "quorumseal request --reapprove"
-    for request in requests:
-        org.resume(request)
-    assert notifier.dispatch(MINUTE) == {
-        "Renew your approval of 3 requests after a policy change": "alice",
-        **{f"Please review widget {request.version}": "bob carol dan" for request in requests},
-    }
-    assert notifier.message("alice").command == "quorumseal approve --reapprove"
-    assert notifier.dispatch(MINUTE) == {}
+
+    message = notifier.message("carol")
+    assert message.command == "quorumseal hold widget@1.0 --reason TEXT"
+    assert "asks you to review and support this hold" in message.notification.paragraphs[0]
 
 
-def test_a_passkey_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
+def test_an_invitation_names_the_missing_roles_but_no_warning_of_an_expired_request() -> None:
+    org = org_with_findings()
+    notifier = Notifier(org)
+    finding = Finding(code="tests-failed", severity=Severity.WARNING, message="A test failed.")
+    org.approve(org.submit_request(), "alice", notes=org.decision_notes(finding))
+    assert notifier.dispatch() == {"Please review widget 1.0: 1 warning": "carol dan"}
+    assert notifier.message("dan").notification.paragraphs[1].endswith("Missing approvals: 1 from security.")
+
+    notifier.dispatch(4 * DAY)
+    org.submit_request()
+    assert notifier.dispatch() == {"Please review widget 1.0": "alice bob carol dan"}
+
+
+def test_a_passkey_approver_gets_a_new_link_for_a_repeated_request() -> None:
     org = org_with_findings(
         signers=WITH_PHONE,
         rules=(rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),),
     )
     notifier = Notifier(org)
-    request = org.approve(org.submit_request(), "alice erin/phone")
-    org.reject(org.submit_request(version="2.0"), "bob")
+    org.approve(org.submit_request(), "alice erin/phone")
     notifier.dispatch()
     org.change()
-    assert notifier.dispatch(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
-    resumed = org.approve(org.resume(request), "alice bob")
+    assert notifier.dispatch(MINUTE)["Action needed: widget 1.0"] == "rita"
+    resumed = org.approve(org.submit_request(), "alice bob")
     notifier.dispatch()
     assert notifier.message("erin").link == notifier.phone_link(resumed.digest, "erin")
 
@@ -331,9 +332,7 @@ def test_the_person_who_started_a_ci_job_is_told_to_rerun_it_only_if_it_was_not_
     assert notifier.dispatch() == {"acme has a new policy": EVERYBODY}
     org.resume(first)
     told = notifier.dispatch()
-    assert [subject for subject in told if "rita" in told[subject]] == [
-        "Rerun the CI jobs of 1 request after a policy change"
-    ]
+    assert [subject for subject in told if "rita" in told[subject]] == ["Action needed: widget 2.0"]
 
 
 def test_the_administrators_are_told_each_time_the_status_file_passes_a_limit() -> None:

@@ -6,7 +6,10 @@ from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.findings import org_with_findings
 
-LATE_VETO = {"Vetoed after its approval: widget 1.0": EVERYBODY}
+LATE_VETO = {
+    "Vetoed after its approval: widget 1.0": EVERYBODY,
+    "Urgent action needed: widget 1.0": "alice bob carol dan rita",
+}
 
 
 def test_the_requester_learns_who_vetoed_and_where_to_read_the_reason() -> None:
@@ -52,9 +55,9 @@ def test_everyone_learns_of_a_late_veto_of_a_release_that_was_already_announced(
     notifier.dispatch(MINUTE)
     org.force("note", org.signed_veto("dan").to_json())
 
-    assert notifier.dispatch() == LATE_VETO
-    assert "vetoed by dan" in notifier.message("bob").notification.paragraphs[0]
-    assert notifier.message("bob").command == "quorumseal hold widget@1.0 --reason TEXT"
+    assert notifier.dispatch(MINUTE) == LATE_VETO
+    assert "vetoed by dan" in notifier.message("bob", "vetoed").notification.paragraphs[0]
+    assert notifier.message("bob", "duties").command == "quorumseal hold widget@1.0 --reason TEXT"
 
 
 def test_a_vetoed_emergency_release_is_not_announced_as_approved_or_as_needing_ratification() -> None:
@@ -90,4 +93,4 @@ def test_nobody_is_advised_to_resume_a_request_that_was_vetoed_after_a_policy_ch
     org.veto()
 
     assert notifier.dispatch(HOUR)["widget 1.0 was rejected by carol"] == "rita"
-    assert "--reapprove" not in repr(notifier.inbox.messages)
+    assert "quorumseal request" not in repr(notifier.inbox.messages)
