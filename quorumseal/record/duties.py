@@ -37,7 +37,7 @@ from quorumseal.rules.repetition import choose_repeated, has_same_files
 from quorumseal.rules.trial_run import TrialRun
 from quorumseal.rules.version_conflicts import is_outdated_for_release_key
 from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop, is_in_time
-from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt, Report
+from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt, Report, require_readable
 
 FOLLOW_UP_TIME: Final = timedelta(days=7)
 """How long after an emergency has expired people are still asked to ratify it, or to replace its bundle."""
@@ -271,12 +271,22 @@ class _DutyFinder:
         machines = {request.signer for request in same_files if request.on_behalf_of}
 
         draft = self._draft_for_new_build(work.request, action)
-        people = sorted(self._state.policy.persons.intersection(names))
-        return tuple(
-            name
-            for name in people
-            if self._trial.try_each(machines, replace(draft, on_behalf_of=name)).admitted
-        )
+        starters = []
+        for name in sorted(self._state.policy.persons.intersection(names)):
+            admitted = self._trial.try_each(machines, replace(draft, on_behalf_of=name)).admitted
+            if any(self._can_start(name, machine, draft.product) for machine in admitted):
+                starters.append(name)
+        return tuple(starters)
+
+    def _can_start(self, name: str, machine: str, product: str) -> bool:
+        """Return whether a person has the CI account that a job's token must name, if it needs a token."""
+        settings = require_readable(self._state.settings)  # Otherwise, no draft would have been admitted.
+        if machine not in settings.job_machines:
+            return True
+
+        job = settings.job_of(product)
+        hosts = {account.host for account in settings.accounts or () if account.name == name}
+        return job is not None and job.host in hosts
 
     def _draft_for_new_build(self, request: Request, action: Action) -> Request:
         """Return a request without waivers, which keeps only those of the earlier lifts that still matter."""

@@ -14,6 +14,7 @@ from quorumseal.replay.log_state import revocations_of
 from quorumseal.statements.notes import Report
 from tests.harness.documents import DAY, approval, names, need, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg
+from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.rules.delivery_helpers import publishing_org, report
 from tests.rules.staff_changes import change_rule, org_with_outdated_release, remove_member, rotate_key
 
@@ -257,6 +258,17 @@ def test_a_ratification_needs_the_job_if_no_person_may_request_it(org: InMemoryO
     org.wait(3 * DAY)
 
     assert duties(org) == [f"rerun-job {APPROVERS}"]
+
+
+def test_only_a_person_with_a_ci_account_is_told_to_rerun_a_job() -> None:
+    issuer = FakeOidcIssuer()
+    org = InMemoryOrg(notes=issuer.settings("bob", "ci").to_json())
+    org.submit_request("ci", on_behalf_of="bob")
+    org.change()
+    assert duties(org) == ["rerun-job bob"]
+
+    org.change(notes=issuer.settings("dan", "ci").to_json())
+    assert duties(org) == [f"repeat {PEOPLE} FILE"]
 
 
 def test_an_approved_ratification_waits_for_its_witness(org: InMemoryOrg) -> None:
