@@ -58,9 +58,7 @@ class Team:
         for wish in self._oracle.repeatable_by_author():
             duties = [duty for duty in self._list_duties(wish.signer) if duty.version == wish.version]
             expected = PendingAction.ESCALATE_AGAIN if wish.action.is_temporary else PendingAction.REPEAT
-            is_told = any(
-                duty.action is expected and "FILE" not in duty.command for duty in duties
-            )
+            is_told = any(duty.action is expected and "FILE" not in duty.command for duty in duties)
             assert is_told, f"Forgotten request: {wish.signer}'s {wish.action} of {wish.version}."
 
     def follow_advice(self) -> None:

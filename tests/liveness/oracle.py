@@ -70,7 +70,9 @@ class Oracle:
 
     def note_cancellation(self, request: Request) -> None:
         self._forget(lambda wish: _purpose(wish) == _purpose(request))
-        self._call_off(lambda other: _purpose(other) == _purpose(request) and other.artifacts == request.artifacts)
+        self._call_off(
+            lambda other: _purpose(other) == _purpose(request) and other.artifacts == request.artifacts
+        )
 
     def note_veto(self, version: str) -> None:
         self._forget(lambda wish: wish.version == version and wish.action.releases)
