@@ -158,7 +158,7 @@ def test_a_hold_pauses_the_delivery_even_if_a_thief_cancels_the_request_that_it_
     decoy = team.org.submit_request("rita", "hold", artifacts=(subject(),))
     team.run("bob", f"hold widget@1.0 --reason Malware. --yes {options}")
     team.org.cancel(decoy, "rita")
-    assert "a request to hold or revoke the release is open" in team.run("carol", "show widget@1.0").text
+    assert "someone has asked to hold or revoke the release" in team.run("carol", "show widget@1.0").text
 
 
 def test_a_backdated_hold_does_not_take_the_place_of_a_real_one(team: EmergencyOrg) -> None:
@@ -175,7 +175,7 @@ def test_files_that_were_planted_and_have_expired_do_not_get_another_author(
     team: EmergencyOrg, action: str, line: str
 ) -> None:
     team.org.force("abort", {"ending": "expired"}, team.org.submit_request("rita", action))
-    assert "Only rita can reuse them" in team.refused("alice", line, exit_code=2).text
+    assert team.refused("alice", line).code_and_cause == "request.not_repeatable author"
 
 
 def test_files_that_are_swapped_during_the_prompt_are_not_offered_at_a_second_prompt(

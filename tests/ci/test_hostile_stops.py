@@ -268,7 +268,7 @@ def test_a_veto_after_the_emergency_prevents_reuse_although_it_answered_a_decoy(
     assert vetoers(team, decoy) == {"bob"}
     for ceremony in [*team.org.state.open_ceremonies.values()]:
         team.org.force("abort", {"ending": "rejected"}, ceremony.request)
-    assert "cannot be reused" in team.run("alice", "request widget@1.0 --yes", exit_code=2).text
+    assert "cannot be reused" in team.run("alice", "request widget@1.0 --yes", exit_code=3).text
 
 
 @pytest.mark.parametrize("duration", [DAY, 3 * DAY])

@@ -25,7 +25,7 @@ from signer_agent.signing.statements import attach
 from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rule, signer, subject
-from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, SETTINGS
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, SETTINGS
 from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
 from tests.signer_agent.inspection.sample_reports import DIGEST as ATTESTED_DIGEST
 from tests.signer_agent.inspection.sample_reports import GITHUB as ATTESTATION
@@ -508,7 +508,7 @@ def test_the_pusher_repeats_an_approved_job_request_only_if_its_token_verifies(
         org.now += HOUR
         org.change()
         request = org.resume(request)
-    assert org.ceremony_state_of(org.approve(request, "alice dan")).is_committed
+    assert org.ceremony_state_of(org.approve(request, "alice dan rita", f"{ROLES} builders")).is_committed
     revoke_dan(org, head)
 
     if history == "forged":

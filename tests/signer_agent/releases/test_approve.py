@@ -134,7 +134,7 @@ def test_approve_requires_the_request_option_when_several_requests_are_open(peop
     )
     answer = people.refused("alice", f"{APPROVE} --yes", exit_code=2)
     assert all(f"--request {request.digest[7:19]}" in answer.text for request in (first, second))
-    assert first.digest[7:19] in people.paste("alice", people.run("alice", "list")).out.splitlines()[-1]
+    assert first.digest[7:19] in people.run("alice", "list").out.splitlines()[-1]
     people.paste("alice", people.refused("alice", f"{APPROVE} --request {first.digest[7:19]} --yes"))
     assert [len(ceremony_state.ceremony.decisions) for ceremony_state in people.ceremony_states()] == [1, 0]
 

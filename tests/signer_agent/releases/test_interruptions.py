@@ -59,7 +59,7 @@ def test_list_wait_and_show_name_the_command_that_repeats_a_request(approved: Cl
         assert answer.out.endswith("quorumseal request widget@1.0\n")
     assert "ask rita to run" in approved.run("alice", "show widget@1.0").text
 
-    approved.paste("rita", answer, "yes")
+    approved.run("rita", "request widget@1.0", "yes")
     assert approved.signers() == []
 
     assert "Faster." in approved.run("alice", "approve", "yes").text
