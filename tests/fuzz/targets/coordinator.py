@@ -56,6 +56,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.release_key import DIRECTORY
 from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.rpc.invitations import CODE_BYTES
+from quorumseal.rpc.recipients import NotificationStatus
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.notes import KeyBlock
 from tests.auditor.harness import auditable_org
@@ -207,7 +208,13 @@ async def _call(site: _FuzzedCoordinator, method: str, header: str, message: byt
     # This path can never be a directory, so no input is ever written to the disk.
     artifacts = ArtifactService(site.writer, ArtifactSettings(directory=Path(os.devnull)))
     answers = CoordinatorServicer(
-        site.writer, site.membership, site.host.published, lambda: site.host.release_keys, limits, artifacts
+        site.writer,
+        site.membership,
+        site.host.published,
+        lambda: site.host.release_keys,
+        NotificationStatus,
+        limits,
+        artifacts,
     )
     calls = CallDispatcher(Authenticator(site.writer, site.membership, lambda: admission.admit), limits)
     handler: Any = calls._handler(_METHODS[method], answers)
