@@ -5,6 +5,7 @@ from random import Random
 from typing import Final, NamedTuple
 
 from quorumseal.errors import ExitCode
+from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import PendingAction
 from tests.harness.agents import code_of
 from tests.liveness.laptops import Laptops
@@ -53,13 +54,19 @@ class Team:
         """The kinds of advice that somebody has followed."""
         self.last_duties: dict[str, list[Duty]] = {}
 
-    def check_authors_are_told(self) -> None:
+    def check_repetitions(self) -> None:
         """Check the duties whose absence the end result would hide, because a rival can finish first."""
-        for wish in self._oracle.repeatable_by_author():
-            duties = [duty for duty in self._list_duties(wish.signer) if duty.version == wish.version]
-            expected = PendingAction.ESCALATE_AGAIN if wish.action.is_temporary else PendingAction.REPEAT
-            is_told = any(duty.action is expected and "FILE" not in duty.command for duty in duties)
-            assert is_told, f"Forgotten request: {wish.signer}'s {wish.action} of {wish.version}."
+        for wish in self._oracle.repeatable(Action.RELEASE):
+            commands = self._commands_for(wish.signer, wish.version, PendingAction.REPEAT)
+            keeps_files = any("FILE" not in command for command in commands)
+            assert keeps_files, f"Forgotten request: {wish.signer}'s release of {wish.version}."
+
+        for wish in self._oracle.repeatable(Action.BREAK_GLASS):
+            people = self._org.laptop_users
+            is_owed = any(
+                self._commands_for(name, wish.version, PendingAction.ESCALATE_AGAIN) for name in people
+            )
+            assert is_owed, f"Forgotten request: the emergency of {wish.version}."
 
     def follow_advice(self) -> None:
         """Continue until nobody has anything to do, even after the veto window of any emergency."""
@@ -144,6 +151,10 @@ class Team:
         ]
         self.last_duties[name] = duties
         return duties
+
+    def _commands_for(self, name: str, version: str, action: PendingAction) -> list[str]:
+        duties = self._list_duties(name)
+        return [duty.command for duty in duties if duty.version == version and duty.action is action]
 
     def _read_screen(self, name: str, duties: list[Duty]) -> list[Duty]:
         """Check that the text screen has the most urgent command, and return the duties as it words them."""

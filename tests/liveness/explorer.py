@@ -89,7 +89,7 @@ def _explore(seed: int, trace: list[str]) -> Outcome:
     with open_laptops(org) as laptops:
         team = Team(org, history.oracle, laptops, seed, trace)
         trace.append("From now on, people only follow advice.")
-        team.check_authors_are_told()
+        team.check_repetitions()
         impossible = _finish_work(history, team, laptops, trace)
 
         if any(org.is_held(version) for version in VERSIONS):

@@ -104,17 +104,15 @@ class Oracle:
             goals |= {Goal(version, need) for need in self._needs_after_approval(version)}
         return goals
 
-    def repeatable_by_author(self) -> Iterator[Request]:
-        """Yield the interrupted releases and emergencies that their own signers can continue without files."""
+    def repeatable(self, action: Action) -> Iterator[Request]:
+        """Yield wishes for unapproved files without an open request, if their signers may repeat them."""
         org = self._org
-        open_requests = [ceremony.request for ceremony in org.state.open_ceremonies.values()]
+        open_requests = (ceremony.request for ceremony in org.state.open_ceremonies.values())
+        requested = {request.artifacts for request in open_requests if request.action is action}
         for wish in self._open_wishes():
-            if org.find_release(wish.version) or wish.signer not in org.laptop_users:
+            if wish.action is not action or wish.artifacts in requested or org.find_release(wish.version):
                 continue
-
-            open_actions = {other.action for other in open_requests if other.artifacts == wish.artifacts}
-            has_files = wish.action is Action.RELEASE or Action.RELEASE in open_actions
-            if has_files and wish.action not in open_actions and self._may_repeat(wish):
+            if wish.signer in org.laptop_users and self._may_repeat(wish):
                 yield wish
 
     def is_being_stopped(self, version: str) -> bool:

@@ -105,8 +105,8 @@ REVERTS: Final = {
     ),
     "an emergency is not declared again": Revert(
         PlantedBug(_DutyFinder._continue, "self._escalate_again(work)", "()"),
-        seed=-1,
-        failure="",
+        seed=12,
+        failure="Forgotten request",
     ),
     "a ratification is not work": Revert(
         PlantedBug(_DutyFinder._approve_again, "is_unratified or ", ""),
