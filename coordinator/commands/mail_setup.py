@@ -37,7 +37,7 @@ def add_mail_options(parser: ArgumentParser) -> None:
     add("--email", metavar="NAME=ADDRESS", type=read_named_address, action="append", default=[], help=about)
     add("--smtp", metavar="SERVER", type=_read_server, help="the mail server, as [USER@]HOST:PORT")
     add("--smtp-password-file", metavar="FILE", help="the file with that user's password")
-    about = "default: quorumseal at the domain of the first --email"
+    about = "the sender (by default, at the domain of the first --email)"
     add("--smtp-sender", metavar="ADDRESS", type=_read_address, help=about)
 
 

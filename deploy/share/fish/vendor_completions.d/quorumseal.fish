@@ -438,7 +438,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l publishe
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l email -x -d 'where to notify a signer, or a machine'"'"'s operator (repeatable)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp -x -d 'the mail server, as [USER@]HOST:PORT'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp-password-file -xka "(__fish_complete_path (commandline -ct))" -d 'the file with that user'"'"'s password'
-complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp-sender -x -d 'default: quorumseal at the domain of the first --email'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l smtp-sender -x -d 'the sender (by default, at the domain of the first --email)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l address -x -d 'the address that agents connect to (default port: 7443)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l listen -x -d 'where to listen (default: --address'"'"'s port)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l metrics -x -d 'serve Prometheus metrics'
