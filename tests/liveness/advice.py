@@ -13,7 +13,6 @@ from tests.liveness.oracle import Goal, Need, Oracle
 from tests.liveness.organization import PHONE_USER, Organization
 
 _MAX_ROUNDS: Final = 20
-_QUEUE: Final = "quorumseal approve"
 _SUCCESSES: Final = (ExitCode.DONE, ExitCode.WAITING, ExitCode.PROVISIONAL)
 _NOT_FOLLOWED: Final = (PendingAction.VETO, PendingAction.CANNOT_FINISH)
 """Once the history is over, nobody objects to an emergency or changes the policy."""
@@ -160,9 +159,12 @@ class Team:
         """Check that the text screen has the most urgent command, and return the duties as it words them."""
         screen = self._laptops.run(name, "quorumseal list")
         most_urgent = duties[0]
-        if most_urgent.command.startswith(_QUEUE) and f"{_QUEUE}\n" in screen.out:
+
+        # Without a release, `approve` and `request` go through everything that is waiting.
+        queue, has_release, _ = most_urgent.command.partition(" widget@")
+        if has_release and f"{queue}\n" in screen.out:
             self.followed.add("queue")
-            return [most_urgent._replace(command=_QUEUE)]
+            return [most_urgent._replace(command=queue)]
 
         assert most_urgent.command in screen.text, f"Hidden advice: {most_urgent.command}\n{screen.out}"
         self.followed.add("screen")
