@@ -5,7 +5,7 @@ A request names its policy, so every policy change ends all open requests. The c
 request with an abort entry. Neither says that the requester has changed their mind. *Work* is therefore one
 requester's wish for one action on one version, and their newest request supplies its files. It lasts until:
 
-* it is achieved, by that request or by another one;
+* it is achieved, by that request or by another one, or a quorum revokes the version that it would release;
 * a signed objection ends that request;
 * the requester's key is blocked or revoked, or, for a hold or revocation, the requester is removed; or
 * its deadline passes.
@@ -103,10 +103,11 @@ def _is_achieved(attempt: CeremonyState, ceremonies: Sequence[CeremonyState], hi
         return find_covering_stop(attempt, history) is not None
 
     # A regular release also achieves what an emergency asked for, but not the other way around.
+    # A later revocation settles both, because the request cannot have asked to lift it.
     approved = (
         other
         for other in ceremonies
-        if other.is_committed and other.request.action in (action, Action.RELEASE)
+        if other.is_committed and other.request.action in (action, Action.RELEASE, Action.REVOKE)
     )
     return any(other.chain[-1].position > attempt.chain[0].position for other in approved)
 

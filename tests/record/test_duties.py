@@ -271,6 +271,15 @@ def test_only_a_person_with_a_ci_account_is_told_to_rerun_a_job() -> None:
     assert duties(org) == [f"repeat {PEOPLE} FILE"]
 
 
+def test_a_revocation_ends_an_interrupted_ratification_that_cannot_finish(org: InMemoryOrg) -> None:
+    reported_emergency(org, org.submit_request())
+    change_rule(org, "release", quorum=(need("engineering", 3),))
+    assert duties(org) == [f"{CANNOT_FINISH} (request.unreachable)"]
+
+    org.release(action="revoke")
+    assert duties(org) == []
+
+
 def test_an_approved_ratification_waits_for_its_witness(org: InMemoryOrg) -> None:
     reported_emergency(org)
     org.release(witness="")
