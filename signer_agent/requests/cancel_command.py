@@ -6,13 +6,14 @@ A request that the coordinator has kept out of the log counts as open, because c
 """
 
 from argparse import ArgumentParser
-from typing import Final, NoReturn
+from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import escalates
+from quorumseal.replay.log_store import StoredEntry
 from quorumseal.statements.attachments import Attachment
 from signer_agent.releases.command_context import (
     CommandContext,
@@ -24,7 +25,6 @@ from signer_agent.releases.release_argument import (
     ReleaseId,
     add_release_argument,
     describe_request,
-    describe_requester,
     request_option,
     select_by_prefix,
     select_only_group,
@@ -65,33 +65,46 @@ def run(options: Options) -> int:
     reason = attach_text(options.reason)
 
     with open_context(options, needs_coordinator=False) as context:
-        if unlogged := _find_unlogged_requests(context, options):
-            _cancel_unlogged_and_fail(context, options, unlogged, reason)
+        unlogged = _find_unlogged_requests(context, options)
+        if not unlogged:
+            result, entries = _cancel_logged(context, options, reason)
+            return context.finish(options.release, result, objections=entries)
 
-        meant = _find_meant_requests(context, options)
-        cancelable = _choose_cancelable(context, options, meant)
+        # Withholding one request must neither shield another one, nor let this command report a success.
+        _save_cancellations(context, options, unlogged, reason)
+        if options.request is None and _has_own_open_request(context, options.release):
+            result, _ = _cancel_logged(context, options, reason)
+            context.screen.line(result)
+        raise _unlogged_error(context, unlogged[0])
 
-        # A regular request precedes its emergencies. Canceling it ends those too, so they need no statement.
-        first = cancelable[0].request
-        chosen = [ceremony for ceremony in cancelable if not escalates(ceremony.request, first)]
-        drafts = [
-            draft_rejection(context.agent, ceremony.request, reason, cancels=True) for ceremony in chosen
-        ]
 
-        logged = sign_objections(context, options, drafts, reason)
-        return context.finish(options.release, describe_signed(context.agent, drafts), objections=logged)
+def _cancel_logged(
+    context: CommandContext, options: Options, reason: Attachment | None
+) -> tuple[str, list[StoredEntry]]:
+    """Cancel the open requests that the user means, and return a summary and the new log entries."""
+    meant = _find_meant_requests(context, options)
+    cancelable = [ceremony.request for ceremony in _choose_cancelable(context, options, meant)]
+
+    # A regular request precedes its emergencies. Canceling it ends those too, so they need no statement.
+    chosen = [request for request in cancelable if not escalates(request, cancelable[0])]
+    drafts = [draft_rejection(context.agent, request, reason, cancels=True) for request in chosen]
+
+    entries = sign_objections(context, options, drafts, reason)
+    return describe_signed(context.agent, drafts), entries
+
+
+def _has_own_open_request(context: CommandContext, release: ReleaseId) -> bool:
+    still_open = (ceremony for ceremony in context.agent.ceremonies(*release) if not ceremony.ending)
+    return any(context.name in ceremony.request.requesters for ceremony in still_open)
 
 
 def _find_unlogged_requests(context: CommandContext, options: Options) -> list[Request]:
-    """Return the signer's requests for this version that the log lacks, and that are not canceled yet."""
+    """Return the signer's requests for this version that the log lacks."""
     agent = context.agent
-    unsent = (item.statement for item in agent.outbox.unlogged())
-    canceled = {statement.request for statement in unsent if isinstance(statement, Rejection)}
-
     requests = []
     for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
         is_selected = request.digest.startswith(f"sha256:{options.request or ''}")
-        if is_selected and ReleaseId.of(request) == options.release and request.digest not in canceled:
+        if is_selected and ReleaseId.of(request) == options.release:
             requests.append(request)
 
     if options.yes and options.request is None:  # A script has to name a hold or a revocation.
@@ -99,36 +112,33 @@ def _find_unlogged_requests(context: CommandContext, options: Options) -> list[R
     return requests
 
 
-def _cancel_unlogged_and_fail(
+def _save_cancellations(
     context: CommandContext, options: Options, requests: list[Request], reason: Attachment | None
-) -> NoReturn:
-    """Save cancellations that will follow their requests into the log, and report that as a failure."""
+) -> None:
+    """Sign the missing cancellations, which the outbox sends as soon as their requests are in the log."""
     agent = context.agent
+    unsent = (item.statement for item in agent.outbox.unlogged())
+    canceled = {statement.request for statement in unsent if isinstance(statement, Rejection)}
+
     for request in requests:
+        if request.digest in canceled:
+            continue
+
         context.screen.line(f"Cancel your request for {describe_request(request)}, which is not in the log?")
+        confirm(yes=options.yes)
+        cancellation = sign_draft(agent, draft_rejection(agent, request, reason, cancels=True))
+        agent.outbox.add(cancellation, [reason] if reason else [], about=request)
 
-    # The coordinator must not be able to shield a logged request by withholding another one.
-    still_open = (ceremony.request for group in context.open_groups(options.release) for ceremony in group)
-    logged = [request for request in still_open if context.name in request.requesters]
-    for request in logged:
-        context.screen.line(f"This also cancels the open request by {describe_requester(request)}.")
-    confirm(yes=options.yes)
 
-    attachments = [reason] if reason else []
-    for request in *logged, *requests:
-        cancellation = draft_rejection(agent, request, reason, cancels=True)
-        agent.outbox.add(sign_draft(agent, cancellation), attachments, about=request)
-    if logged:
-        agent.sync_if_possible()
-
+def _unlogged_error(context: CommandContext, request: Request) -> UserFacingError:
     error = UserFacingError(
         "log.withheld",
-        f"Your cancellation of {options.release} is saved, but it cannot be logged before its request",
+        f"Your cancellation of {describe_request(request)} is saved, but its request is not in the log",
         "Your agent sends it as soon as it can be logged. To check, run:",
         command=context.command("list"),
     )
-    error.warnings = ("The request can still be approved. Tell your colleagues directly.",)
-    raise error
+    error.warnings = ("That request can still be approved. Tell your colleagues directly.",)
+    return error
 
 
 def _find_meant_requests(context: CommandContext, options: Options) -> list[CeremonyState]:

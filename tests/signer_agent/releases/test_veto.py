@@ -326,9 +326,10 @@ def test_a_pretended_refusal_and_a_decoy_do_not_deflect_a_cancellation(people: C
     people.link.take = pretend_to_refuse
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
     people.link.take = people.link.take_now
-    people.org.submit_request("ci", on_behalf_of="rita", artifacts=OTHER_FILES)
 
-    people.run("rita", "cancel widget@1.0 --yes", exit_code=3)
+    for _ in range(2):  # A second attempt must not succeed on a second decoy either.
+        people.org.submit_request("ci", on_behalf_of="rita", artifacts=OTHER_FILES)
+        people.run("rita", "cancel widget@1.0 --yes", exit_code=3)
     people.org.cosign_checkpoint("alice bob carol")
     people.run("rita", WAIT, exit_code=3)
 
