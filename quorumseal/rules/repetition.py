@@ -89,15 +89,17 @@ def _is_opposed(
         for ceremony in ceremonies
         if ceremony.request.action.releases and has_same_files(ceremony, repeated)
     ]
+    regular = [ceremony for ceremony in same_files if ceremony.request.action is Action.RELEASE]
     approved = [ceremony for ceremony in same_files if ceremony.is_committed]
     if approved:
         vetoes = late_vetoes(approved[-1].request, history, state.policy)
         settled_until = approved[-1].chain[-1].position
     else:
-        vetoes = omitted_vetoes(repeated.request, history)
+        # A fix that follows a veto can be repeated, but files that were requested before that veto cannot.
+        requests = (ceremony.request for ceremony in (repeated, *regular))
+        vetoes = [veto for request in requests for veto in omitted_vetoes(request, history)]
         settled_until = 0
 
     # Someone else's cancellation of their own request says nothing about these files.
-    regular = (ceremony for ceremony in same_files if ceremony.request.action is Action.RELEASE)
     is_rejected = any(ceremony.objectors & ceremony.rejecters_after(settled_until) for ceremony in regular)
     return bool(vetoes or repeated.rejecters_after(settled_until)) or is_rejected
