@@ -4,8 +4,8 @@
 A thief with one administrator's laptop could hide a veto window by redirecting someone's email. Therefore:
 
 * Only the operator can change an address, or give one to an existing member.
-* A newcomer's address is part of their invitation, and is stored only once a policy lists the keys that were
-  enrolled with that invitation. A thief cannot plant an address for someone who will join later.
+* A new signer's address is part of their invitation, and is stored only once a policy lists the keys that
+  were enrolled with that invitation. A thief cannot plant an address for someone who will join later.
 """
 
 from typing import Final
@@ -39,7 +39,7 @@ def check_invited_address(
 def adopt_invited_address(
     transaction: Transaction, members: MemberDirectory, invitation: EnrollmentCredential
 ) -> None:
-    """Store the address of an invitation that has just ended, if a newcomer became a member through it."""
+    """Store the address of an invitation that has just ended, if someone became a member through it."""
     if invitation.email is None or invitation.name in read_addresses(transaction):
         return
 

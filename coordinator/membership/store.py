@@ -52,7 +52,7 @@ class EnrollmentCredential(MembershipItem):
     page: str | None = None
     """If set, the invitation can enroll only a passkey for the approval page at this web origin."""
     email: str | None = None
-    """The address that the inviting administrator gave for a newcomer (see ``addresses``)."""
+    """The address that the inviting administrator gave for a new signer (see ``addresses``)."""
     sponsor: Name | None = None
     """The administrator who created this invitation, or None if the operator created it."""
     sponsor_key: Digest | None = None

@@ -24,6 +24,8 @@ from coordinator.membership.store import load_membership
 from coordinator.process.limits import Limits
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.publishing.export_progress import find_export
+from coordinator.publishing.service_store import read_value
+from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
@@ -55,7 +57,7 @@ class ServiceContext:
         self.settings_file, self._writer, self._store = settings_file, writer, bundle_writer.service_store
         self._grown, self._local = threading.Condition(), threading.local()
         self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
-        self.get_value, self.put_value = self._store.get_value, self._store.put_value
+        self.put_value = self._store.put_value
         self.publish_signatures = bundle_writer.publish_signatures
         self.release_keys: ReleaseKeyCalls | None = None
         """Answers the RPCs about release keys. The release key service sets it."""
@@ -87,16 +89,29 @@ class ServiceContext:
             finally:
                 self._local.reading = outer
 
-    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        """Return stored attachments by digest.
+    @contextmanager
+    def _reading(self) -> Iterator[Transaction]:
+        """Open a transaction for reading, or reuse that of an enclosing ``log`` block.
 
-        Inside a ``log`` block, this reuses that block's connection. Otherwise, threads that each hold one
-        connection and wait for a second could exhaust the pool and deadlock.
+        Otherwise, threads that each hold one connection and wait for a second could exhaust the pool.
         """
-        if (reading := getattr(self._local, "reading", None)) is not None:
-            return dict(reading.attachments(digests))
+        enclosing = getattr(self._local, "reading", None)
+        if enclosing is not None:
+            yield enclosing
+            return
+
         with self._writer.storage.reading() as transaction:
+            yield transaction
+
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Return stored attachments by digest."""
+        with self._reading() as transaction:
             return transaction.attachments(digests)
+
+    def get_value(self, service: str, name: str) -> bytes | None:
+        """Return a value that a service has stored, or None if there is none."""
+        with self._reading() as transaction:
+            return read_value(transaction, service, name)
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         """Submit a signed statement, and return when it is in the log."""
@@ -141,7 +156,7 @@ class ServiceContext:
 
     def addresses(self) -> Mapping[str, str]:
         """Return the stored email addresses by name. They can change while the coordinator runs."""
-        with self._writer.storage.reading() as transaction:
+        with self._reading() as transaction:
             return read_addresses(transaction)
 
     def proposals(self) -> Sequence[Proposal]:

@@ -249,7 +249,10 @@ class _DutyFinder:
         Nobody is offered the files of a CI job, because only a token shows that they are not a forgery.
         """
         ceremonies = self._progress.ceremonies
-        are_files_deleted = self._progress.validity is None and work.deadline + KEEP_EXPIRED_FILES <= self._at
+        kept_until = work.deadline
+        if work.ending is EndReason.EXPIRED:
+            kept_until += KEEP_EXPIRED_FILES
+        are_files_deleted = self._progress.validity is None and kept_until <= self._at
         if are_files_deleted:
             return ()
 

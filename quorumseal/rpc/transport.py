@@ -173,7 +173,7 @@ class Transport(LogSource, Protocol):
     def create_invitation(self, name: str, secret: bytes, page: str | None = None, email: str = "") -> None:
         """As a policy administrator, register the secret of an invitation for the signer ``name``.
 
-        For a passkey, ``page`` is the origin of the approval page. Only a newcomer can get an ``email``.
+        For a passkey, ``page`` is the origin of the approval page. Only a new signer can get an ``email``.
         """
 
     def get_notification_status(self) -> NotificationStatus:

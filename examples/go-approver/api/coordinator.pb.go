@@ -2247,7 +2247,7 @@ type CreateInvitationRequest struct {
 	// The origin of the approval page, such as https://approve.acme.example. If it is set, the invitation can
 	// enroll only a passkey for that page.
 	ApprovalPage string `protobuf:"bytes,3,opt,name=approval_page,json=approvalPage,proto3" json:"approval_page,omitempty"`
-	// A newcomer's email address, which takes effect when a policy lists the keys that this invitation enrolls.
+	// A new signer's email address, which takes effect when a policy lists the keys that this invitation enrolls.
 	// It is refused for an existing member, and for a name that has another address.
 	Email         string `protobuf:"bytes,4,opt,name=email,proto3" json:"email,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -1240,7 +1240,7 @@ class CreateInvitationRequest(_message.Message):
     enroll only a passkey for that page.
     """
     email: _builtins.str
-    """A newcomer's email address, which takes effect when a policy lists the keys that this invitation enrolls.
+    """A new signer's email address, which takes effect when a policy lists the keys that this invitation enrolls.
     It is refused for an existing member, and for a name that has another address.
     """
     def __init__(
