@@ -58,7 +58,11 @@ class EmailChannel(Frozen):
 
     def send(self, message: Message, *, at: datetime) -> None:
         (name,) = message.to
-        mail = _write_email(message, self.sender, self.mailboxes[name], at)
+        try:
+            mail = _write_email(message, self.sender, self.mailboxes[name], at)
+        except (AttributeError, LookupError, ValueError):  # One odd address must not stop the others' email.
+            raise SendError(f"cannot write an email to {name}'s address") from None
+
         try:
             with self.client.open_socket(self.host, self.port) as connected:
                 self._submit(connected, mail, self.mailboxes[name])

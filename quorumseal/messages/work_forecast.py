@@ -19,6 +19,8 @@ _TEMPLATES: Final = {
     Fate.CANNOT_FINISH: "After this change, the {action} request for {release} cannot be finished.",
     Fate.ENDED: "This change ends the {action} request for {release} by {owners}. Nobody will be asked to "
     "repeat it.",
+    Fate.LOSES_SUPPORTER: "This change ends the {action} request for {release} by {owners}. A similar "
+    "request remains, but its own requester can withdraw it.",
     Fate.VETO_ENDED: "This change ends the veto of {release} by {owners}.",
 }
 
@@ -39,8 +41,6 @@ def effect_text(effect: WorkEffect) -> str:
         sentences.append(_continuation_text(effect.step, effect.record))
     if effect.ends_pause:
         sentences.append("Delivery of the release will no longer be paused.")
-    if effect.fate in (Fate.INTERRUPTED, Fate.UNSIGNED) and not is_routine(effect):
-        sentences.append("Let it finish first, if you can.")
     return " ".join(sentences)
 
 

@@ -24,7 +24,7 @@ from quorumseal.replay.ceremony_state import EndReason, ceremonies_of, load_cere
 from quorumseal.replay.log_state import stage_unsigned_policy
 from quorumseal.replay.log_store import LogHistory, MemoryStore, StoredEntry
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.work import has_unfinished_stop
+from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop, is_in_time
 
 _NEW_RELEASE_REQUESTS: Final = (
     PendingAction.REQUEST_AGAIN,
@@ -46,6 +46,8 @@ class Fate(Enum):
     CANNOT_FINISH = auto()
     ENDED = auto()
     """Nobody will be asked to continue the work."""
+    LOSES_SUPPORTER = auto()
+    """One person's stop ends, and only that of someone else, who may be a thief, remains."""
     VETO_ENDED = auto()
 
 
@@ -85,7 +87,8 @@ def forecast_work(
         facts = UnloggedFacts(lacks_signature=subject in reported)
         before = _read_record(subject, context, facts, at)
         after = _read_record(subject, future, facts, at)
-        effects += _compare_requests(before, after, future)
+        ended_stops = _list_unfinished_stops(before, context) - _list_unfinished_stops(after, future)
+        effects += _compare_requests(before, after, ended_stops, future)
         effects += _compare_vetoes(before, after, future)
     return effects
 
@@ -137,20 +140,26 @@ def _read_record(
 
 
 def _compare_requests(
-    before: ReleaseRecord, after: ReleaseRecord, future: PolicyContext
+    before: ReleaseRecord, after: ReleaseRecord, ended_stops: set[str], future: PolicyContext
 ) -> Iterator[WorkEffect]:
     for requests in _group_by_purpose(before.requests):
         still_open = [request for request in requests if request.is_open]
+        lost = [request for request in requests if request.digest in ended_stops]
         old_step = _find_continuation(before, requests)
         step = _find_continuation(after, requests)
 
         if step is None:
-            pending = still_open
+            pending = [*still_open, *lost]
             if old_step is not None:
-                pending = [*still_open, before.request(old_step.request or "")]
+                pending.append(before.request(old_step.request or ""))
             yield from _describe_end(pending, after, future)
-        elif still_open or not _is_same_task(old_step, step):
+            continue
+
+        if still_open or not _is_same_task(old_step, step):
             yield from _describe_continuation(step, after, was_open=bool(still_open))
+        if lost:
+            owners = tuple(sorted({request.requester for request in lost}))
+            yield WorkEffect(fate=Fate.LOSES_SUPPORTER, record=after, request=lost[0], owners=owners)
 
 
 def _group_by_purpose(requests: Iterable[RequestRecord]) -> list[list[RequestRecord]]:
@@ -208,6 +217,14 @@ def _describe_end(
     yield WorkEffect(
         fate=Fate.ENDED, record=after, request=ended[0], owners=tuple(sorted(owners)), ends_pause=ends_pause
     )
+
+
+def _list_unfinished_stops(record: ReleaseRecord, view: PolicyContext) -> set[str]:
+    ceremonies = ceremonies_of(view.history, record.product, record.version)
+    abandoned = find_abandoned_work(ceremonies, view.state, view.history)
+    unfinished = {work.request.digest for work in abandoned if is_in_time(work, at=record.as_of)}
+    unfinished.update(request.digest for request in record.requests if request.is_open)
+    return {digest for digest in unfinished if not record.request(digest).action.releases}
 
 
 def _compare_vetoes(

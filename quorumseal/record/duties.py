@@ -72,7 +72,7 @@ def find_duties(
 ) -> tuple[NextStep, ...]:
     """Return the next steps for a version, with the most urgent one last."""
     finder = _DutyFinder(progress, facts, state, history, at)
-    steps = [*finder.for_open_requests(), *finder.for_abandoned_work(), *finder.for_missing_reports()]
+    steps = [*finder.open_steps, *finder.for_abandoned_work(), *finder.for_missing_reports()]
     if progress.validity is not None:
         steps += finder.for_approved_release()
     return tuple(sorted(steps, key=lambda step: list(PendingAction).index(step.action)))
@@ -98,9 +98,14 @@ class _DutyFinder:
         self._open = [by_digest[request.digest] for request in progress.open_requests]
         self._abandoned = find_abandoned_work(progress.ceremonies, state, history)
 
+        # A request that nobody can approve may be a decoy, so it never replaces another duty.
+        self.open_steps = list(self._for_open_requests())
+        stuck = {step.request for step in self.open_steps if step.action is PendingAction.CANNOT_FINISH}
+        self._approvable = [ceremony for ceremony in self._open if ceremony.request.digest not in stuck]
+
     # Open requests
 
-    def for_open_requests(self) -> Iterator[NextStep]:
+    def _for_open_requests(self) -> Iterator[NextStep]:
         for request, ceremony in zip(self._progress.open_requests, self._open, strict=True):
             if request.veto_deadline is not None or request.is_in_veto_window:
                 vetoers = who_could_veto(ceremony.ceremony, self._state.blocked)
@@ -179,13 +184,17 @@ class _DutyFinder:
 
     def _repeat_stop(self, work: CeremonyState) -> Iterator[NextStep]:
         request = work.request
-        result = self._trial.try_each(
-            self._state.policy.persons, self._trial.draft_like(request, request.action)
-        )
+        people = self._state.policy.persons
+        options: tuple[str, ...] = ()
+        if self._shares_files_with_other_version(request):
+            # A thief must not be able to put an option that stops other versions into everyone's advice.
+            people &= {request.signer}
+            options = ("--all-files",)
+
+        result = self._trial.try_each(people, self._trial.draft_like(request, request.action))
         if not result.admitted:
             return self._cannot_finish(work, result.refusal)
 
-        options = ("--all-files",) if self._shares_files_with_other_version(request) else ()
         supporters = _prefer(result.admitted, self._state.policy.persons - work.objectors)
         return self._ask(NextStep(supporters, _STOP_ACTIONS[request.action], request.digest, options=options))
 
@@ -233,7 +242,7 @@ class _DutyFinder:
         if rivals:
             return iter(())
 
-        draft = self._draft_for_new_build(request, action)
+        draft = self._draft_for_new_build(work, action)
         result = self._trial.try_each(self._state.policy.persons - work.objectors, draft)
         if result.admitted:
             options = ("--lift",) if draft.lifts else ()
@@ -273,7 +282,7 @@ class _DutyFinder:
         same_files = (other.request for other in self._progress.ceremonies if has_same_files(other, work))
         machines = {request.signer for request in same_files if request.on_behalf_of}
 
-        draft = self._draft_for_new_build(work.request, action)
+        draft = self._draft_for_new_build(work, action)
         starters = []
         for name in sorted(self._state.policy.persons.intersection(names)):
             admitted = self._trial.try_each(machines, replace(draft, on_behalf_of=name)).admitted
@@ -291,9 +300,13 @@ class _DutyFinder:
         hosts = {account.host for account in settings.accounts or () if account.name == name}
         return job is not None and job.host in hosts
 
-    def _draft_for_new_build(self, request: Request, action: Action) -> Request:
-        """Return a request without waivers, which keeps only those of the earlier lifts that still matter."""
+    def _draft_for_new_build(self, work: CeremonyState, action: Action) -> Request:
+        """Return a request without waivers. It keeps only lifts that a quorum approved, and that matter."""
+        request = work.request
         draft = replace(self._trial.draft_like(request, action), waivers=frozenset())
+        if not work.is_committed:
+            return replace(draft, lifts=frozenset())
+
         revocations = revocations_of(self._state, self._history, request.product)
         applying = applicable_revocations(replace(draft, lifts=frozenset()), revocations, at=self._at)
         return replace(draft, lifts=draft.lifts & {outcome.commit for outcome in applying})
@@ -342,7 +355,7 @@ class _DutyFinder:
         main = self._progress.main
         if self._progress.validity not in _VERIFIES:
             return
-        if has_unfinished_stop(main.request, self._state, self._history, at=self._at):
+        if any(not work.request.action.releases for work in self._list_work_with_duties()):
             return
 
         refusal = None
@@ -402,8 +415,7 @@ class _DutyFinder:
 
     def _is_requested_again(self) -> bool:
         """Return whether an open or interrupted regular request has duties of its own for the same files."""
-        interrupted = (work for work in self._abandoned if is_in_time(work, at=self._at))
-        regular = (other for other in (*self._open, *interrupted) if other.request.action is Action.RELEASE)
+        regular = (other for other in self._list_work_with_duties() if other.request.action is Action.RELEASE)
         return any(has_same_files(other, self._progress.main) for other in regular)
 
     def _is_refused_again(self) -> bool:
@@ -463,8 +475,12 @@ class _DutyFinder:
             administrators = tuple(sorted(signer.name for signer in self._state.root.signers))
             yield NextStep(administrators, PendingAction.CANNOT_FINISH, work.request.digest, refusal=refusal)
 
+    def _list_work_with_duties(self) -> list[CeremonyState]:
+        interrupted = [work for work in self._abandoned if is_in_time(work, at=self._at)]
+        return [*self._approvable, *interrupted]
+
     def _open_for(self, action: Action) -> list[CeremonyState]:
-        return [ceremony for ceremony in self._open if ceremony.request.action is action]
+        return [ceremony for ceremony in self._approvable if ceremony.request.action is action]
 
     def _approved_emergencies(self) -> list[CeremonyState]:
         approved = (ceremony for ceremony in self._progress.ceremonies if ceremony.is_committed)

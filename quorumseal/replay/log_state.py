@@ -365,6 +365,7 @@ def _with_interruptions(
                     product=request.product,
                     version=request.version,
                     deadline=ceremony.deadline,
+                    key=ceremony.ceremony.request_key.id,
                 )
             )
     return tuple(interruption for interruption in interruptions if at < interruption.deadline)
@@ -398,6 +399,10 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
         labels += [index_keys.statement(digest), version, any_case]
         if request.action is Action.BREAK_GLASS:
             labels.append(index_keys.BREAK_GLASS_REQUESTS)
+        if not request.action.releases:
+            labels += sorted(
+                {index_keys.stop_requests(request.product, file.digest.sha256) for file in request.artifacts}
+            )
         if not history.find(version, newest=1):
             labels += [index_keys.releases(), index_keys.releases(request.product)]
     state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})

@@ -7,6 +7,7 @@ from typing import Final
 from quorumseal.frozen import Frozen
 
 ADDRESS: Final = re.compile(
+    r"(?!.*=\?)"  # Mail libraries decode what follows "=?" as an encoded word, and can fail on it.
     r"[A-Za-z0-9.!#$%&'*+/=?^_`{|}~-]{1,64}@[A-Za-z0-9](?:[A-Za-z0-9.-]{0,252}[A-Za-z0-9])?"
 )
 

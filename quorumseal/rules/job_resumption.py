@@ -19,9 +19,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, requester_keys
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.rules.work import list_interrupted_work
+from quorumseal.rules.work import is_from_job, list_interrupted_work
 from quorumseal.statements.notes import RequestNotes, require_readable
-from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
 
 def draft_resumed_request(ceremony: CeremonyState, policy: str, *, at: datetime) -> Request:
@@ -43,12 +42,6 @@ def is_resumable(work: CeremonyState, ceremonies: Sequence[CeremonyState], polic
     if not (is_from_job(work) and _may_be_repeated(work) and _keeps_requester_keys(work, policy)):
         return False
     return any(other.request == work.request for other in _since_last_end(ceremonies))
-
-
-def is_from_job(ceremony: CeremonyState) -> bool:
-    """Return whether the coordinator signed a request for a CI job, and so resumes it automatically."""
-    settings = settings_of(ceremony.policy)
-    return isinstance(settings, PolicySettings) and ceremony.request.signer in settings.job_machines
 
 
 def find_predecessors(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:

@@ -16,16 +16,24 @@ is a requester of its own, because the coordinator can name anyone as the person
 An unfinished hold or revocation pauses deliveries. ``quorumseal.record.duties`` says who has to continue.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, requester_keys
+from quorumseal.replay.ceremony_state import (
+    CeremonyState,
+    EndReason,
+    Interruption,
+    ceremonies_of,
+    request_in,
+    requester_keys,
+)
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.termination import find_covering_stop, with_signed_end
+from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
 
 def newest_attempts(ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
@@ -38,6 +46,12 @@ def newest_attempts(ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
         request = ceremony.request
         newest[request.signer, request.on_behalf_of, request.action] = ceremony
     return list(newest.values())
+
+
+def is_from_job(ceremony: CeremonyState) -> bool:
+    """Return whether the coordinator signed a request for a CI job."""
+    settings = settings_of(ceremony.policy)
+    return isinstance(settings, PolicySettings) and ceremony.request.signer in settings.job_machines
 
 
 def is_in_time(work: CeremonyState, *, at: datetime) -> bool:
@@ -60,22 +74,23 @@ def find_abandoned_work(
     ]
 
 
-def list_interrupted_work(
-    state: LogState, history: LogHistory, *, at: datetime, stops_of: str | None = None
-) -> Iterator[CeremonyState]:
-    """Yield all unfinished work whose request has ended, or only the stops of the product ``stops_of``."""
-    versions = []
-    for interruption in state.interrupted:
-        is_selected = stops_of is None or (
-            interruption.product == stops_of and not interruption.action.releases
-        )
-        if is_selected and at < interruption.deadline:
-            versions.append((interruption.product, interruption.version))
+def list_interrupted_work(state: LogState, history: LogHistory, *, at: datetime) -> Iterator[CeremonyState]:
+    """Yield all unfinished work whose request has ended."""
+    return _find_work(state.interrupted, state, history, at)
 
+
+def _find_work(
+    interruptions: Iterable[Interruption], state: LogState, history: LogHistory, at: datetime
+) -> Iterator[CeremonyState]:
+    distrusted = state.distrusted
+    versions = (
+        (interruption.product, interruption.version)
+        for interruption in interruptions
+        if at < interruption.deadline and interruption.key not in distrusted
+    )
     for product, version in dict.fromkeys(versions):
-        for work in find_abandoned_work(ceremonies_of(history, product, version), state, history):
-            if is_in_time(work, at=at) and not (stops_of and work.request.action.releases):
-                yield work
+        abandoned = find_abandoned_work(ceremonies_of(history, product, version), state, history)
+        yield from (work for work in abandoned if is_in_time(work, at=at))
 
 
 def has_unfinished_stop(release: Request, state: LogState, history: LogHistory, *, at: datetime) -> bool:
@@ -83,8 +98,20 @@ def has_unfinished_stop(release: Request, state: LogState, history: LogHistory, 
     if any(would_stop(ceremony.request, release) for ceremony in state.open_ceremonies.values()):
         return True
 
-    interrupted = list_interrupted_work(state, history, at=at, stops_of=release.product)
-    return any(would_stop(work.request, release) for work in interrupted)
+    stops = [
+        stop for stop in state.interrupted if stop.product == release.product and not stop.action.releases
+    ]
+    if not stops:
+        return False
+
+    # A thief can leave hundreds of stops behind, so load only the versions that can affect this release.
+    versions = {release.version}
+    for file in release.artifacts:
+        naming_it = history.find(index_keys.stop_requests(release.product, file.digest.sha256))
+        versions.update(request_in(stored).version for stored in naming_it)
+
+    related = (stop for stop in stops if stop.version in versions)
+    return any(would_stop(work.request, release) for work in _find_work(related, state, history, at))
 
 
 def would_stop(other: Request, release: Request) -> bool:
@@ -116,6 +143,10 @@ def _is_still_wanted(attempt: CeremonyState, state: LogState, history: LogHistor
     if with_signed_end(attempt, state, history).ending in (EndReason.REJECTED, EndReason.CANCELED):
         return False
     if not attempt.opening.value.request_is_valid or _is_discredited(attempt, state, history):
+        return False
+
+    # A real job requests only regular releases. The coordinator could forge any other request with its key.
+    if is_from_job(attempt) and request.action is not Action.RELEASE:
         return False
 
     # Nobody can reject a request that has ended, so removing its requester must end a stop and its pause.

@@ -10,6 +10,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.holder_text import advise_holders, describe_holders
@@ -75,6 +76,15 @@ def situation_text(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str
     remark = remark_text(step, record)
     if step.action is PendingAction.RERUN_JOB:
         return f"{status} {remark}"
+    if (
+        remark is None
+        and request.action is not Action.RELEASE
+        and request.end_reason is not EndReason.COMMITTED
+    ):
+        # Others are asked to repeat a stop or an emergency, so they must know whose it was.
+        same_steps = (other for other in record.next_steps if other.action is step.action)
+        requesters = {record.request(other.request or "").requester for other in same_steps}
+        return f"{status} It was requested by {names_text(sorted(requesters), you=viewer.name)}."
     return remark or status
 
 

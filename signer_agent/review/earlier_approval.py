@@ -26,8 +26,7 @@ from signer_agent.signing.statements import now
 def findings_from_earlier_approval(agent: Agent, request: Request) -> Iterator[Finding]:
     """Yield findings if the files' last approval depends on a revoked key, or the release key refuses it."""
     approved = approved_releases(agent.history, ReleaseId.of(request))
-    regular = (release for release in approved if release.request.action is Action.RELEASE)
-    repeated = [release for release in regular if set(release.request.artifacts) == set(request.artifacts)]
+    repeated = [release for release in approved if set(release.request.artifacts) == set(request.artifacts)]
     if not repeated or any(release.request.digest == request.digest for release in repeated):
         return
 
@@ -36,7 +35,9 @@ def findings_from_earlier_approval(agent: Agent, request: Request) -> Iterator[F
         origin = f"This release, which {describe_requester(last.request)} requested earlier"
         risk = "If that key was stolen, the release may be the attacker's"
         yield unchecked("invalidated-before", f"{origin}, depended on a revoked key. {risk}")
-    elif not is_outdated_for_release_key(last, agent.state.policy):
+    elif last.request.action is Action.BREAK_GLASS or not is_outdated_for_release_key(
+        last, agent.state.policy
+    ):
         return
 
     # A machine checks every request in the same way, so it cannot mistake one for a formality.

@@ -99,7 +99,8 @@ def test_a_revocation_with_two_supporters_is_mentioned_once_and_outlives_one_of_
     org.submit_request("rita", "revoke")
     org.submit_request("dan", "revoke")
     for changes in {}, without("rita"):
-        [text] = forecast(org, **changes)
+        text, *about_supporters = forecast(org, **changes)
+        assert len(about_supporters) == (1 if changes else 0)
         assert text.startswith("! This change interrupts the revoke request for widget 1.0.")
         assert UNPAUSED not in text
 
@@ -158,3 +159,12 @@ def test_a_release_that_becomes_invalid_is_left_to_the_review_of_the_proposal() 
     org = InMemoryOrg()
     org.release(by="alice dan")
     assert forecast(org, **revoking_dan()) == []
+
+
+def test_a_decoy_does_not_hide_that_a_departure_ends_a_stop() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.submit_request("dan", "revoke")
+    org.submit_request("bob", "revoke")
+
+    assert "ends the revoke request for widget 1.0 by dan" in forecast(org, **without("dan"))[-1]

@@ -64,7 +64,7 @@ def reported_emergency(org: InMemoryOrg, regular: Request | None = None) -> Requ
 # Interrupted and expired releases
 
 
-def test_the_author_owes_a_repetition_until_the_deadline_and_can_reuse_the_files_for_a_week(
+def test_the_author_owes_a_repetition_until_the_deadline(
     org: InMemoryOrg,
 ) -> None:
     org.submit_request()
@@ -73,8 +73,14 @@ def test_the_author_owes_a_repetition_until_the_deadline_and_can_reuse_the_files
     assert org.record().next_steps[0].is_owed_by("rita")
 
     org.wait(3 * DAY)
-    assert duties(org) == ["repeat rita (optional)"]
+    assert duties(org) == [f"repeat {PEOPLE} FILE (optional)"]
     assert not org.record().next_steps[0].is_owed_by("rita")
+
+
+def test_the_files_of_an_expired_request_can_be_reused_for_a_week(org: InMemoryOrg) -> None:
+    org.submit_request()
+    org.wait(3 * DAY)
+    assert duties(org) == ["repeat rita (optional)"]
 
     org.wait(7 * DAY)
     assert duties(org) == [f"repeat {PEOPLE} FILE (optional)"]
@@ -140,14 +146,16 @@ def test_the_files_of_a_job_are_never_offered_to_the_person_whom_it_names(org: I
     assert duties(org) == [f"repeat {PEOPLE} FILE"]
 
 
-def test_a_new_build_keeps_the_lift_of_the_interrupted_request(org: InMemoryOrg) -> None:
+def test_only_its_author_is_advised_to_repeat_an_unapproved_lift(org: InMemoryOrg) -> None:
     org.release()
     org.release(action="revoke")
     (revocation,) = revocations_of(org.state, org.store)
     org.submit_request(lifts=frozenset({revocation.commit}), artifacts=OTHER_FILES)
-    remove_member(org, "rita")
+    org.change()
+    assert duties(org) == ["repeat rita"]
 
-    assert duties(org) == [f"repeat {APPROVERS} --lift FILE"]
+    remove_member(org, "rita")
+    assert duties(org) == []
 
 
 def test_the_administrators_learn_which_rule_refuses_everyone(org: InMemoryOrg) -> None:
@@ -210,7 +218,7 @@ def test_a_narrower_stop_does_not_hide_one_that_covers_shared_files(org: InMemor
     org.change()
     org.submit_request("dan", "revoke", artifacts=())
 
-    assert duties(org)[-1] == "revoke alice bob carol rita --all-files"
+    assert duties(org)[-1] == "revoke carol --all-files"
 
 
 def test_a_hold_cannot_finish_without_its_rule(org: InMemoryOrg) -> None:
@@ -435,3 +443,25 @@ def test_a_dropped_cancellation_is_a_duty_after_the_job_has_resumed_and_after_it
     org.approve(resumed)
     org.cosign_checkpoint()
     assert duties_after_lost_objection(org, "bob", resumed) == ["hold bob"]
+
+
+# Decoys and forgeries
+
+
+def test_a_stop_that_nobody_can_approve_hides_no_duty(org: InMemoryOrg) -> None:
+    org.release()
+    org.force("abort", {"ending": "void"}, org.submit_request("carol", "revoke"))
+
+    org.force_request("ci", "revoke", on_behalf_of="rita", notes={"future": 1})
+
+    assert f"revoke {PEOPLE}" in duties(org)
+
+
+def test_a_stop_of_another_version_hides_no_duty_after_a_late_veto(org: InMemoryOrg) -> None:
+    org.release("0.9")
+    org.release()
+    org.force("note", org.signed_veto().to_json())
+
+    org.force_request("ci", "hold", "0.9", on_behalf_of="rita", artifacts=(subject(),))
+
+    assert duties(org) == [f"hold {PEOPLE}"]

@@ -13,6 +13,7 @@ from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY, MINUTE, rejection, revoked_keys, sign, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
+from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.rules.delivery_helpers import publish, publishing_org, status
 from tests.rules.staff_changes import remove_member, rotate_key
 
@@ -220,3 +221,12 @@ def test_the_state_forgets_interrupted_requests_after_their_deadline() -> None:
     org.change()
 
     assert org.state.interrupted == ()
+
+
+@pytest.mark.parametrize("action", ["revoke", "break-glass"])
+def test_the_coordinator_cannot_invent_work_with_the_key_of_a_job(action: str) -> None:
+    org = InMemoryOrg(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+
+    org.force("abort", {"ending": "void"}, org.force_request("ci", action, on_behalf_of="carol"))
+
+    assert list(list_interrupted_work(org.state, org.store, at=org.now)) == []

@@ -129,7 +129,7 @@ class _FuzzedCoordinator:
         self.membership.refresh()
         self.host: Any = ServiceContext(self.writer, BundleWriter(self.writer, ()), Path())
         # A fixed link key keeps the saved inputs valid.
-        self.host.get_value = lambda service, *_, **__: None if service == DIRECTORY else bytes(32)
+        vars(self.host)["get_value"] = lambda service, _: None if service == DIRECTORY else bytes(32)
         self._stored = self._database.serialize()
 
     def end_input(self, *, may_change: bool) -> None:
