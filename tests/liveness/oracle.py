@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Final, NamedTuple
 
+from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.admission import check_admissible
@@ -61,6 +62,8 @@ class Oracle:
         self._wishes: list[Request] = []
         self._vetoed: set[str] = set()
         """The digests of the approved releases whose version was vetoed afterward."""
+        self._vetoed_files: set[tuple[Subject, ...]] = set()
+        """The files that were requested before a veto. Even their author has to bring them again."""
         self._called_off: set[str] = set()
         """The digests of the regular requests that were canceled, or that may be a thief's."""
 
@@ -76,6 +79,7 @@ class Oracle:
 
     def note_veto(self, version: str) -> None:
         self._forget(lambda wish: wish.version == version and wish.action.releases)
+        self._vetoed_files |= {ceremony.request.artifacts for ceremony in self._org.ceremonies(version)}
         if release := self._org.find_release(version):
             self._vetoed.add(release.request.digest)
 
@@ -133,6 +137,9 @@ class Oracle:
         self._forget(self._is_called_off)
 
     def _may_repeat(self, wish: Request) -> bool:
+        if wish.artifacts in self._vetoed_files:
+            return False
+
         org = self._org
         key = org.ceremony_state_of(wish).ceremony.request_key
         notes = RequestNotes(deadline=org.now + DAY).to_json()
