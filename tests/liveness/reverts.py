@@ -37,7 +37,7 @@ REVERTS: Final = {
     "work has no owner": Revert(
         PlantedBug(work.newest_attempts, "request.signer, request.on_behalf_of, ", ""),
         seed=25,
-        failure="Forgotten request",
+        failure="Dead end",
     ),
     "a decoy with other files hides a duty": Revert(
         PlantedBug(_DutyFinder._is_continued, "has_same_files(other, work)", "True"),
