@@ -36,7 +36,7 @@ from quorumseal.rules.release_validity import Validity, applicable_revocations, 
 from quorumseal.rules.repetition import choose_repeated, has_same_files
 from quorumseal.rules.trial_run import TrialRun
 from quorumseal.rules.version_conflicts import is_outdated_for_release_key
-from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop, is_in_time
+from quorumseal.rules.work import find_abandoned_work, is_in_time
 from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt, Report, require_readable
 
 FOLLOW_UP_TIME: Final = timedelta(days=7)
@@ -185,18 +185,23 @@ class _DutyFinder:
     def _repeat_stop(self, work: CeremonyState) -> Iterator[NextStep]:
         request = work.request
         people = self._state.policy.persons
-        options: tuple[str, ...] = ()
-        if self._shares_files_with_other_version(request):
-            # A thief must not be able to put an option that stops other versions into everyone's advice.
-            people &= {request.signer}
-            options = ("--all-files",)
-
         result = self._trial.try_each(people, self._trial.draft_like(request, request.action))
         if not result.admitted:
-            return self._cannot_finish(work, result.refusal)
+            yield from self._cannot_finish(work, result.refusal)
+            return
 
-        supporters = _prefer(result.admitted, self._state.policy.persons - work.objectors)
-        return self._ask(NextStep(supporters, _STOP_ACTIONS[request.action], request.digest, options=options))
+        supporters = _prefer(result.admitted, people - work.objectors)
+        step = NextStep(supporters, _STOP_ACTIONS[request.action], request.digest)
+        if not self._shares_files_with_other_version(request):
+            yield from self._ask(step)
+            return
+
+        # A thief must not be able to put an option that stops other versions into everyone's advice.
+        if self._progress.validity in _VERIFIES and not self._open_for(request.action):
+            colleagues = tuple(name for name in supporters if name != request.signer)
+            yield from self._ask(replace(step, signers=colleagues))
+        authors = tuple(name for name in supporters if name == request.signer)
+        yield from self._ask(replace(step, signers=authors, options=("--all-files",)))
 
     def _shares_files_with_other_version(self, stop: Request) -> bool:
         labels = (index_keys.released_file(stop.product, file.digest.sha256) for file in stop.artifacts)
@@ -230,22 +235,24 @@ class _DutyFinder:
             other for other in self._open if other.request.action.releases and not has_same_files(other, work)
         ]
 
+        if rivals:
+            step = replace(step, options=("--accept-warnings other-request",))
+
         if authors := self._find_authors(work, action):
-            options = ("--accept-warnings other-request",) if rivals else ()
-            return self._ask(replace(step, signers=authors, options=options))
+            return self._ask(replace(step, signers=authors))
 
         is_by_machine = request.on_behalf_of is not None and reason is PendingAction.REPEAT
         if is_by_machine and (starters := self._find_job_starters(work, action, request.requesters)):
             return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
 
         # Builds differ, so any open request is as good as the one that someone would now be asked for.
-        if rivals:
+        if any(rival in self._approvable for rival in rivals):
             return iter(())
 
         draft = self._draft_for_new_build(work, action)
         result = self._trial.try_each(self._state.policy.persons - work.objectors, draft)
         if result.admitted:
-            options = ("--lift",) if draft.lifts else ()
+            options = (*step.options, "--lift") if draft.lifts else step.options
             return self._ask(replace(step, signers=result.admitted, needs_files=True, options=options))
 
         if starters := self._find_job_starters(work, action, self._state.policy.persons):
@@ -339,7 +346,7 @@ class _DutyFinder:
 
         if self._is_vetoed():
             yield from self._stop_release(self._state.policy.persons)
-        elif not has_unfinished_stop(request, self._state, self._history, at=self._at):
+        elif all(work.request.action.releases for work in self._list_work_with_duties()):
             yield from self._approve_again()
             yield from self._attend_holders()
             yield from self._publish()
@@ -355,8 +362,8 @@ class _DutyFinder:
         main = self._progress.main
         if self._progress.validity not in _VERIFIES:
             return
-        if any(not work.request.action.releases for work in self._list_work_with_duties()):
-            return
+        if any(not other.request.action.releases for other in self._approvable):
+            return  # Its approvers are already asked to run the same command.
 
         refusal = None
         for action, pending in _STOP_ACTIONS.items():

@@ -261,7 +261,8 @@ def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord
         due = request.veto_deadline or request.requested_at
         # An old hold that would be over soon must not hide a new one.
         order = -request.hold_ends.timestamp() if request.hold_ends else due.timestamp()
-        return bool(request.missing) and not request.pending_approvers, request.missing, order
+        lacks_approvers = bool(request.missing) and not request.pending_approvers
+        return lacks_approvers or not request.is_readable, request.missing, order
 
     still_open, best = [request for request in requests if request.is_open], dict[object, RequestRecord]()
     for request in sorted(still_open, key=rank):

@@ -24,7 +24,7 @@ from quorumseal.rules.delivery import predict_emergency
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
 from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.image_file_split import digest_text
-from quorumseal.statements.notes import find_ticket
+from quorumseal.statements.notes import Unreadable, find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
 
 
@@ -101,6 +101,7 @@ class RequestRecord(Frozen):
     duration: Hidden[timedelta | None]
     hold_ends: Hidden[datetime | None]
     is_open: bool
+    is_readable: Hidden[bool]
     requested_at: datetime
     ended_at: datetime | None
     """When the request ended, or None if the log does not record an ending yet."""
@@ -222,6 +223,7 @@ def record_requests(
             duration=ceremony.rule.duration if ceremony.rule else None,
             hold_ends=ceremony.until if request.action is Action.HOLD else None,
             is_open=end_reason is None,
+            is_readable=not isinstance(ceremony_state.notes, Unreadable),
             requested_at=ceremony_state.chain[0].entry.at,
             ended_at=ceremony_state.ended_at,
             deadline=min(ceremony_state.deadline, commit_cutoff(ceremony)),

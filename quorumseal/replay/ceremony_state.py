@@ -21,7 +21,7 @@ from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.objects import Digest, JsonObject
+from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.replay import index_keys
 from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.replay.log_store import LogHistory, StoredEntry
@@ -70,8 +70,6 @@ class Interruption(JsonObject):
     product: str
     version: str
     deadline: datetime
-    key: Digest
-    """The ID of the key that signed the request."""
 
 
 class LazyTally(Frozen, dict=True):

@@ -101,11 +101,6 @@ def released_file(product: str, sha256: bytes) -> str:
     return f"file {product} {sha256.hex()}"
 
 
-def stop_requests(product: str, sha256: bytes) -> str:
-    """Return the key for the requests to hold or revoke a product's file with this hash."""
-    return f"stop requests {product} {sha256.hex()}"
-
-
 def break_glass(product: str) -> str:
     """Return the key for the commit entries of a product's break-glass releases."""
     return f"break-glass {product}"

@@ -14,6 +14,7 @@ witness rules therefore have a single implementation, in the kernel.
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime
+from functools import cached_property
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
@@ -79,7 +80,7 @@ from quorumseal.statements.size_limits import (
 )
 
 
-class LogState(Frozen):
+class LogState(Frozen, dict=True):
     """The state of the log after some entry: the kernel's witness state, plus what these rules need."""
 
     witness_state: WitnessState
@@ -107,6 +108,11 @@ class LogState(Frozen):
     """How much the revocations under the active policy have added to the status file."""
     seal: str = ""
     """The seal that a new log must state if it starts now. It is updated when an entry is saved."""
+
+    @cached_property
+    def abandoned_work(self) -> dict[tuple[str, str], list[CeremonyState]]:
+        """What ``quorumseal.rules.work`` has derived from this state so far, by product and version."""
+        return {}
 
     @property
     def policy(self) -> Policy:
@@ -365,7 +371,6 @@ def _with_interruptions(
                     product=request.product,
                     version=request.version,
                     deadline=ceremony.deadline,
-                    key=ceremony.ceremony.request_key.id,
                 )
             )
     return tuple(interruption for interruption in interruptions if at < interruption.deadline)
@@ -399,10 +404,6 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
         labels += [index_keys.statement(digest), version, any_case]
         if request.action is Action.BREAK_GLASS:
             labels.append(index_keys.BREAK_GLASS_REQUESTS)
-        if not request.action.releases:
-            labels += sorted(
-                {index_keys.stop_requests(request.product, file.digest.sha256) for file in request.artifacts}
-            )
         if not history.find(version, newest=1):
             labels += [index_keys.releases(), index_keys.releases(request.product)]
     state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})

@@ -27,7 +27,6 @@ from quorumseal.replay.ceremony_state import (
     EndReason,
     Interruption,
     ceremonies_of,
-    request_in,
     requester_keys,
 )
 from quorumseal.replay.log_state import LogState
@@ -82,15 +81,15 @@ def list_interrupted_work(state: LogState, history: LogHistory, *, at: datetime)
 def _find_work(
     interruptions: Iterable[Interruption], state: LogState, history: LogHistory, at: datetime
 ) -> Iterator[CeremonyState]:
-    distrusted = state.distrusted
-    versions = (
-        (interruption.product, interruption.version)
-        for interruption in interruptions
-        if at < interruption.deadline and interruption.key not in distrusted
-    )
-    for product, version in dict.fromkeys(versions):
-        abandoned = find_abandoned_work(ceremonies_of(history, product, version), state, history)
-        yield from (work for work in abandoned if is_in_time(work, at=at))
+    in_time = (interruption for interruption in interruptions if at < interruption.deadline)
+    for version in dict.fromkeys((interruption.product, interruption.version) for interruption in in_time):
+        # A thief can leave hundreds of stops behind, and every release asks about all of them.
+        if version not in state.abandoned_work:
+            state.abandoned_work[version] = find_abandoned_work(
+                ceremonies_of(history, *version), state, history
+            )
+
+        yield from (work for work in state.abandoned_work[version] if is_in_time(work, at=at))
 
 
 def has_unfinished_stop(release: Request, state: LogState, history: LogHistory, *, at: datetime) -> bool:
@@ -101,17 +100,7 @@ def has_unfinished_stop(release: Request, state: LogState, history: LogHistory, 
     stops = [
         stop for stop in state.interrupted if stop.product == release.product and not stop.action.releases
     ]
-    if not stops:
-        return False
-
-    # A thief can leave hundreds of stops behind, so load only the versions that can affect this release.
-    versions = {release.version}
-    for file in release.artifacts:
-        naming_it = history.find(index_keys.stop_requests(release.product, file.digest.sha256))
-        versions.update(request_in(stored).version for stored in naming_it)
-
-    related = (stop for stop in stops if stop.version in versions)
-    return any(would_stop(work.request, release) for work in _find_work(related, state, history, at))
+    return any(would_stop(work.request, release) for work in _find_work(stops, state, history, at))
 
 
 def would_stop(other: Request, release: Request) -> bool:

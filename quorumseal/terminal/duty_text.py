@@ -83,7 +83,8 @@ def situation_text(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str
     ):
         # Others are asked to repeat a stop or an emergency, so they must know whose it was.
         same_steps = (other for other in record.next_steps if other.action is step.action)
-        requesters = {record.request(other.request or "").requester for other in same_steps}
+        behind = (record.request(other.request or "") for other in same_steps)
+        requesters = {other.requester for other in behind if other.action is request.action}
         return f"{status} It was requested by {names_text(sorted(requesters), you=viewer.name)}."
     return remark or status
 

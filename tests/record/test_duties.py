@@ -474,3 +474,21 @@ def test_a_stop_of_another_version_hides_no_duty_after_a_late_veto(org: InMemory
     org.force_request("ci", "hold", "0.9", on_behalf_of="rita", artifacts=(subject(),))
 
     assert duties(org) == [f"hold {PEOPLE}"]
+
+
+def test_a_thiefs_wider_stop_neither_widens_nor_removes_the_duties_of_others(org: InMemoryOrg) -> None:
+    org.release("0.9", artifacts=(subject(),))
+    org.release()
+    org.force("note", org.signed_veto().to_json())
+    org.submit_request("rita", "revoke")
+    org.change()
+
+    assert duties(org) == [f"revoke {APPROVERS}", "revoke rita --all-files", f"hold {PEOPLE}"]
+
+
+def test_an_unreadable_twin_does_not_displace_an_open_stop(org: InMemoryOrg) -> None:
+    org.release()
+    org.force_request("ci", "revoke", on_behalf_of="rita", notes={"future": 1})
+    org.submit_request("rita", "revoke")
+
+    assert duties(org) == [f"decide {APPROVERS}"]
