@@ -33,7 +33,7 @@ from quorumseal.statements.notes import GoAhead, Unreadable
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.duty_text import command_text
 from quorumseal.terminal.formatting import names_text
-from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
+from quorumseal.terminal.summary_line import Viewer, lapse_text, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
 
 APPROVED: Final = "approved"
@@ -87,9 +87,7 @@ class ReleaseEvents:
             yield from self._draw_witnesses()
         elif verdict.state is ReleaseState.LAPSED:
             end = min(verdict.until or record.as_of, record.as_of)
-            yield self._status_notice(
-                "lapsed", f"Do not use {self._name}: its break-glass approval expired", at=end
-            )
+            yield self._status_notice("lapsed", f"Do not use {self._name}: {lapse_text(record)}", at=end)
         elif verdict.validity is Validity.UNWITNESSED:
             subject = f"Not witnessed in time: {self._name}"
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)

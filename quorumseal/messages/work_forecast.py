@@ -22,6 +22,9 @@ _TEMPLATES: Final = {
     Fate.LOSES_SUPPORTER: "This change ends the {action} request for {release} by {owners}. A similar "
     "request remains, but its own requester can withdraw it.",
     Fate.VETO_ENDED: "This change ends the veto of {release} by {owners}.",
+    Fate.STOPS_VERIFYING: "After this change, {release} stops verifying, because its break-glass approval "
+    "does not count under the new policy. If the change can wait, first ratify the release and publish its "
+    "permanent bundle.",
 }
 
 

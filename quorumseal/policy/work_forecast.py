@@ -12,6 +12,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import Entry, EntryType
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.policy.key_and_release_history import PolicyContext
@@ -33,6 +34,8 @@ _NEW_RELEASE_REQUESTS: Final = (
     PendingAction.RATIFY,
     PendingAction.ESCALATE_AGAIN,
 )
+_VALID_STATES: Final = (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS, ReleaseState.HELD)
+"""The states of a release that verifies now, or will verify without new approvals."""
 
 
 class Fate(Enum):
@@ -49,6 +52,8 @@ class Fate(Enum):
     LOSES_SUPPORTER = auto()
     """One person's stop ends, and only that of someone else, who may be a thief, remains."""
     VETO_ENDED = auto()
+    STOPS_VERIFYING = auto()
+    """The approvals of an emergency are counted again under each new policy, and will no longer suffice."""
 
 
 class WorkEffect(Frozen):
@@ -88,6 +93,7 @@ def forecast_work(
         before = _read_record(subject, context, facts, at)
         after = _read_record(subject, future, facts, at)
         ended_stops = _list_unfinished_stops(before, context) - _list_unfinished_stops(after, future)
+        effects += _compare_validity(before, after)
         effects += _compare_requests(before, after, ended_stops, future)
         effects += _compare_vetoes(before, after, future)
     return effects
@@ -139,6 +145,13 @@ def _read_record(
     )
 
 
+def _compare_validity(before: ReleaseRecord, after: ReleaseRecord) -> Iterator[WorkEffect]:
+    """Report an emergency that becomes invalid. The proposal's review does this for regular releases."""
+    was_valid_emergency = before.verdict.break_glass and before.verdict.state in _VALID_STATES
+    if was_valid_emergency and after.verdict.state not in _VALID_STATES:
+        yield WorkEffect(fate=Fate.STOPS_VERIFYING, record=after, request=after.request(before.main_request))
+
+
 def _compare_requests(
     before: ReleaseRecord, after: ReleaseRecord, ended_stops: set[str], future: PolicyContext
 ) -> Iterator[WorkEffect]:
@@ -147,6 +160,9 @@ def _compare_requests(
         lost = [request for request in requests if request.digest in ended_stops]
         old_step = _find_continuation(before, requests)
         step = _find_continuation(after, requests)
+
+        if step is None and _is_reopened_by_emergency(requests[0], after):
+            continue
 
         if step is None:
             pending = [*still_open, *lost]
@@ -183,6 +199,13 @@ def _find_continuation(record: ReleaseRecord, requests: Sequence[RequestRecord])
     return None
 
 
+def _is_reopened_by_emergency(request: RequestRecord, record: ReleaseRecord) -> bool:
+    """Return whether a regular request will be repeated along with an emergency, which has its own effect."""
+    escalations = (step for step in record.next_steps if step.action is PendingAction.ESCALATE_AGAIN)
+    escalated_files = (set(record.request(step.request or "").files) for step in escalations)
+    return request.action is Action.RELEASE and set(request.files) in escalated_files
+
+
 def _is_same_task(old: NextStep | None, new: NextStep) -> bool:
     return old is not None and old.action is new.action and old.needs_files == new.needs_files
 
@@ -198,7 +221,7 @@ def _describe_continuation(step: NextStep, after: ReleaseRecord, *, was_open: bo
     elif after.verdict.state is ReleaseState.APPROVED:
         fate = Fate.UNSIGNED
     else:
-        return  # The proposal's review already lists the releases that become invalid.
+        return  # A release that becomes invalid has a warning of its own.
     yield WorkEffect(fate=fate, record=after, request=request, step=step)
 
 

@@ -78,6 +78,14 @@ def find_duties(
     return tuple(sorted(steps, key=lambda step: list(PendingAction).index(step.action)))
 
 
+def list_emergency_targets(ceremonies: Iterable[CeremonyState]) -> tuple[str, ...]:
+    """Return the targets to which any of these requests was delivered with a temporary bundle."""
+    emergencies = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.BREAK_GLASS)
+    receipts = (receipt for emergency in emergencies for receipt in emergency.declarations(Receipt))
+    targets = {receipt.target for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED}
+    return tuple(sorted(targets))
+
+
 class _DutyFinder:
     def __init__(
         self,
@@ -139,6 +147,26 @@ class _DutyFinder:
     # Requests that ended without a decision
 
     def for_abandoned_work(self) -> Iterator[NextStep]:
+        """Declaring an emergency also opens its regular request, so nobody is asked to do both."""
+        steps = list(self._continue_abandoned_work())
+        escalations = [step for step in steps if step.action is PendingAction.ESCALATE_AGAIN]
+
+        for step in steps:
+            if step.action is not PendingAction.REPEAT:
+                yield step
+                continue
+
+            covering = (other for other in escalations if self._asks_for_same_files(other, step))
+            declarers = {name for escalation in covering for name in escalation.signers}
+            if others := tuple(name for name in step.signers if name not in declarers):
+                yield replace(step, signers=others)
+
+    def _asks_for_same_files(self, first: NextStep, second: NextStep) -> bool:
+        by_digest = {work.request.digest: work for work in self._abandoned}
+        is_same_build = has_same_files(by_digest[first.request or ""], by_digest[second.request or ""])
+        return is_same_build and first.needs_files == second.needs_files
+
+    def _continue_abandoned_work(self) -> Iterator[NextStep]:
         for work in self._abandoned:
             if self._is_continued(work):
                 continue
@@ -460,10 +488,10 @@ class _DutyFinder:
             return
 
         for emergency in self._approved_emergencies():
-            outcomes = {receipt.outcome for receipt in emergency.declarations(Receipt)}
-            if DeliveryOutcome.DELIVERED in outcomes and not self._is_long_expired(emergency):
+            targets = list_emergency_targets([emergency])
+            if targets and not self._is_long_expired(emergency):
                 people = _prefer(sorted(self._state.policy.persons), emergency.request.requesters)
-                yield NextStep(people, PendingAction.REPLACE_BUNDLE, main.request.digest)
+                yield NextStep(people, PendingAction.REPLACE_BUNDLE, main.request.digest, targets=targets)
 
     # Shared steps
 

@@ -54,6 +54,8 @@ class NextStep(Frozen, kw_only=False):
     """For ``CANNOT_FINISH`` and ``WAIT``, the rule that refuses."""
     holders: Hidden[tuple[AwaitedHolder, ...]] = ()
     """For ``ATTEND_HOLDER``, what the coordinator reports about each holder."""
+    targets: Hidden[tuple[str, ...]] = ()
+    """For ``REPLACE_BUNDLE``, the targets to which the emergency was delivered."""
 
     def is_owed_by(self, name: str | None) -> bool:
         """Return whether the named signer is among those of whom this step is expected."""
@@ -72,4 +74,4 @@ class UnloggedFacts(Frozen):
     opposed: frozenset[str] = frozenset()
     """The digests of the requests that the reader opposes with an objection that never reached the log."""
     has_fetched: bool = False
-    """Whether the reader has downloaded the bundle of the release's newest approval."""
+    """Whether the reader has downloaded the bundle and signature files of the release's newest approval."""

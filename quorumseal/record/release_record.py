@@ -44,7 +44,7 @@ class ReleaseState(StrEnum):
     REVOKED = "revoked"
     """The release itself was revoked, depends on a revoked key, or was not carried over to a new log."""
     LAPSED = "lapsed"
-    """The release's break-glass approval expired without being ratified."""
+    """The release's break-glass approval expired, or does not count under the current policy."""
 
 
 class Verdict(Frozen):
@@ -129,6 +129,20 @@ class ReleaseRecord(Frozen):
     def request(self, digest: str) -> RequestRecord:
         """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
         return {request.digest: request for request in self.requests}[digest]
+
+    def unfinished_attempts(self, action: Action) -> list[RequestRecord]:
+        """Return each trusted requester's first request for an action that ended early, with no decision."""
+        attempts: dict[str, RequestRecord] = {}
+        for request in self.requests:
+            if request.action is not action or request.is_open:
+                continue
+
+            is_opposed = request.end_reason in (EndReason.REJECTED, EndReason.CANCELED)
+            if request.end_reason is EndReason.COMMITTED:
+                attempts.clear()
+            elif self.as_of < request.deadline and not is_opposed and not request.is_distrusted:
+                attempts.setdefault(request.machine_signer or request.requester, request)
+        return list(attempts.values())
 
     def deliveries_in(self, *states: DeliveryState) -> list[DeliveryRecord]:
         """Return the deliveries that are in any of the given states."""

@@ -14,7 +14,7 @@ from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal.record.key_kinds import KeyKind
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, requester_keys
 from quorumseal.replay.escalation import find_partner
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
@@ -112,6 +112,8 @@ class RequestRecord(Frozen):
     end_reason: EndReason | None
     is_interrupted: bool
     """Whether the request was ended by a policy change."""
+    is_distrusted: Hidden[bool]
+    """Whether the requester's key is blocked or revoked, so that the request may be a thief's."""
     ended_by: tuple[str, ...]
     vetoed_by: Hidden[tuple[str, ...]]
     """The people whose vetoes this request omits. If it was approved, their vetoes came afterward."""
@@ -230,6 +232,7 @@ def record_requests(
             veto_deadline=None if end_reason else commits_at(ceremony_state, state),
             end_reason=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
+            is_distrusted=bool(requester_keys(ceremony_state.ceremony) & state.distrusted),
             ended_by=_find_who_ended(ceremony_state, tally, end_reason, vetoed_by),
             vetoed_by=vetoed_by,
             overrides=overrides,

@@ -102,7 +102,8 @@ def remark_text(step: NextStep, record: ReleaseRecord) -> str | None:
             return f"The break-glass release of {release} needs an incident report."
         case PendingAction.REPLACE_BUNDLE:
             return (
-                f"{release} is ratified, but was delivered with a temporary bundle, which must be replaced."
+                f"{release} is ratified, but was delivered to {names_text(step.targets)} with a temporary "
+                "bundle, which must be replaced by hand."
             )
         case PendingAction.ATTEND_HOLDER:
             holders = describe_holders(step.holders)
@@ -114,7 +115,7 @@ def remark_text(step: NextStep, record: ReleaseRecord) -> str | None:
                 f"The coordinator reports that {release} is not signed. The release key needs new approvals."
             )
         case PendingAction.RATIFY:
-            return ratification_text(record) or f"The break-glass release of {release} expired unratified."
+            return ratification_text(record) or f"The break-glass release of {release} is not ratified."
         case PendingAction.RERUN_JOB if request.is_interrupted:
             return "If the coordinator does not resume it within a minute, rerun the CI job."
         case PendingAction.RERUN_JOB:

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC
 from typing import Final
 
+from quorumseal.kernel.policy import Action
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.finding_types import (
@@ -130,6 +131,8 @@ def draw_review(
     _draw_warning_count(screen, [*firsthand, *(shared.finding for shared in from_others)])
     _draw_exceptions(screen, reviewed)
     _draw_request_contents(screen, reviewed, viewer, is_proved=is_proved)
+    if reviewed.is_open:
+        draw_earlier_reasons(screen, record, reviewed.action)
     if reviewed.ratifies:
         _draw_reports(screen, record)
     # Other signers' findings come first, so that they cannot push the local findings off the screen.
@@ -140,6 +143,19 @@ def draw_review(
     if SANDBOX_NOTICE and own and reviewed.action.releases:
         screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
     _draw_unreported_warnings(screen, reviewed, own, viewer)
+
+
+def draw_earlier_reasons(screen: Screen, record: ReleaseRecord, action: Action) -> None:
+    """Quote why a hold, revocation, or emergency was first requested. Whoever repeats it may not know."""
+    if action is Action.RELEASE:
+        return
+
+    for attempt in record.unfinished_attempts(action):
+        if attempt.reason:
+            author = attempt.machine_signer or attempt.requester
+            screen.line()
+            screen.line(f"Reason for the earlier, unfinished request by {author}")
+            screen.quote(attempt.reason, max_lines=3)
 
 
 def draw_own_findings(
@@ -219,6 +235,9 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
         if warnings and severity is Severity.WAITING:
             status += f"; {count_text(warnings, 'warning')}"
         owed = {step.action for step in record.next_steps if not step.is_optional}
+        own_actions = {step.action for step in record.next_steps if step.is_owed_by(viewer.name)}
+        if PendingAction.REPLACE_BUNDLE in own_actions and severity is Severity.PROVED:
+            severity = Severity.WAITING
         if owed and severity is Severity.FACT:
             severity = Severity.WAITING
         if PendingAction.CANNOT_FINISH in owed:

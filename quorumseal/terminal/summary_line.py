@@ -137,11 +137,18 @@ def _stopped_text(record: ReleaseRecord, main: RequestRecord, until: str) -> tup
         case ReleaseState.REVOKED:
             return Severity.CRITICAL, "is revoked"
         case ReleaseState.LAPSED:
-            return Severity.CRITICAL, "is no longer valid because its break-glass approval expired"
+            return Severity.CRITICAL, f"is no longer valid because {lapse_text(record)}"
         case state:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
             severity = Severity.CRITICAL if state is ReleaseState.REJECTED else Severity.FACT
             return severity, kind + _ended_text(main)
+
+
+def lapse_text(record: ReleaseRecord) -> str:
+    """Say why a break-glass release has lapsed, as a clause that can follow the word "because"."""
+    if record.verdict.until is not None and record.as_of < record.verdict.until:
+        return "its break-glass approval does not count under the current policy"
+    return "its break-glass approval expired"
 
 
 def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) -> tuple[Severity, str]:

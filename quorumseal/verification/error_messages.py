@@ -17,8 +17,8 @@ _OUTAGE: Final = (
     "--offline. You might then accept a release that {organization} has revoked."
 )
 _RATIFIED: Final = (
-    "Check whether {organization} has published the ratified (fully approved) bundle of this version, which "
-    "has no @break-glass in its name, and download it."
+    "Check whether {organization} has published the ratified (fully approved) bundle of this version, and "
+    "download it. It may have the same file name as the bundle that you have."
 )
 _FULL_APPROVAL: Final = f"{_RATIFIED} If there is none, use another version."
 

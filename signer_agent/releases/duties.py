@@ -12,6 +12,7 @@ from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.replay.ceremony_state import ceremonies_in_any_case
 from signer_agent.agent import Agent
+from signer_agent.releases.release_history import version_numbers
 from signer_agent.signing.statements import now
 
 
@@ -44,9 +45,29 @@ def duties_of(name: str, records: Iterable[ReleaseRecord]) -> list[Duty]:
             if step.is_owed_by(name):
                 own_reports = tuple(holder for holder in step.holders if holder.name == name)
                 duties.append(Duty(record, replace(step, holders=own_reports)))
-    return sorted(duties, key=_urgency)
+    return _sort_duties(duties)
 
 
-def _urgency(duty: Duty) -> tuple[int, bool, datetime]:
+def _sort_duties(duties: Iterable[Duty]) -> list[Duty]:
+    """Sort by urgency and deadline, but keep a product's equally urgent releases in ascending version order.
+
+    Approving a higher version first would cause a warning about the lower one.
+    """
+    groups: dict[object, list[Duty]] = {}
+    for duty in sorted(duties, key=lambda duty: (_urgency(duty), _deadline(duty))):
+        groups.setdefault((_urgency(duty), duty.record.product), []).append(duty)
+
+    ordered = []
+    for group in groups.values():
+        ordered += sorted(group, key=lambda duty: version_numbers(duty.record.version))
+    return ordered
+
+
+def _urgency(duty: Duty) -> tuple[int, bool, bool]:
     request = duty.record.request(duty.step.request or "")
-    return -list(PendingAction).index(duty.step.action), request.action is Action.RELEASE, request.deadline
+    rank = list(PendingAction).index(duty.step.action)
+    return -rank, request.action is Action.RELEASE, not request.ratifies
+
+
+def _deadline(duty: Duty) -> datetime:
+    return duty.record.request(duty.step.request or "").deadline

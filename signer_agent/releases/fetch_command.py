@@ -3,7 +3,7 @@
 
 import os
 from argparse import ArgumentParser
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
@@ -11,6 +11,7 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
 from quorumseal.messages.duties import list_remarks
+from quorumseal.record.duties import list_emergency_targets
 from quorumseal.record.next_steps import PendingAction
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
@@ -22,6 +23,7 @@ from quorumseal.statements.image_file_split import images_in
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.files import check_usable_names, on_os_error, replace_file
 from quorumseal.terminal.duty_text import duty_commands
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.record_screen import draw_verdict
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import is_being_stopped, verdict_line
@@ -131,7 +133,11 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
         directory, {STATUS_NAME: published.status, bundle_name(ceremony): published.bundle}
     )
     signatures = write_signature_files(directory, ceremony.release, published.signature_files)
-    _remember_ratified_bundle(context, ceremony)
+
+    outdated_targets = _list_outdated_targets(context, ceremony)
+    if outdated_targets and published.signing_delay is None:
+        _remember_ratified_bundle(context, ceremony)
+
     record = context.record(release)
     has_files, command = _verify_command(context, ceremony, directory, bundle, status)
     if context.as_json:
@@ -160,6 +166,8 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
         screen.add(
             f"Distribute {'all of these' if signatures else 'both'} files together with the release files."
         )
+        if outdated_targets:
+            screen.say(Severity.WARNING, _explain_replacement(outdated_targets, bundle))
     if published.signing_delay is not None:
         screen.say(Severity.WARNING, _explain_missing_signatures(record, published.signing_delay))
 
@@ -172,7 +180,7 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
 
 def _explain_missing_signatures(record: ReleaseRecord, delay: str) -> str:
     """Advise waiting only if nobody has to act, because waiting alone would then never help."""
-    unrelated = (PendingAction.REPORT, PendingAction.PUBLISH)
+    unrelated = (PendingAction.REPORT, PendingAction.REPLACE_BUNDLE, PendingAction.PUBLISH)
     if any(step.action not in unrelated for step in record.next_steps):
         return "The signature files are not available yet. Fetch again after the steps below."
 
@@ -181,14 +189,26 @@ def _explain_missing_signatures(record: ReleaseRecord, delay: str) -> str:
     return f"The signature files are not available yet: {cause}. {advice}"
 
 
+def _list_outdated_targets(context: CommandContext, fetched: CeremonyState) -> tuple[str, ...]:
+    """Return the targets that received a temporary bundle which the fetched bundle replaces."""
+    if fetched.request.action is not Action.RELEASE:
+        return ()
+    return list_emergency_targets(approved_releases(context.agent.history, ReleaseId.of(fetched.request)))
+
+
+def _explain_replacement(targets: Sequence[str], bundle: str) -> str:
+    return (
+        f"If nobody has done so yet, replace the bundle for {names_text(targets)} with "
+        f"{shell_quote(bundle)}, wherever users download it. The publisher will not do this, and the "
+        "emergency's temporary bundle stops verifying."
+    )
+
+
 def _remember_ratified_bundle(context: CommandContext, fetched: CeremonyState) -> None:
     """End the user's duty to replace an emergency's bundle."""
-    approvals = approved_releases(context.agent.history, ReleaseId.of(fetched.request))
-    was_emergency = any(approval.request.action is Action.BREAK_GLASS for approval in approvals)
-    if was_emergency and fetched.request.action is Action.RELEASE:
-        directory = context.agent.home.fetched_directory
-        directory.mkdir(exist_ok=True)
-        replace_file(str(directory / fetched.request.digest.removeprefix("sha256:")), b"")
+    directory = context.agent.home.fetched_directory
+    directory.mkdir(exist_ok=True)
+    replace_file(str(directory / fetched.request.digest.removeprefix("sha256:")), b"")
 
 
 def _find_valid_release(context: CommandContext, release: ReleaseId) -> CeremonyState:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Looks up a product's earlier releases in the agent's copy of the log."""
 
+import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
@@ -123,3 +124,9 @@ def _is_released(history: LogHistory, product: str, sha256: bytes) -> bool:
     """Return whether a file is part of an approved release that nobody vetoed afterward."""
     commits = find_backward(history, index_keys.released_file(product, sha256))
     return any(lists_vetoes(approved_request(history, commit), history) for commit in commits)
+
+
+def version_numbers(version: str) -> tuple[int, ...]:
+    """Return a version's leading numbers without trailing zeros. Suffixes are ignored, as schemes differ."""
+    found = re.match(r"[vV]?(\d+(?:\.\d+)*)", version)
+    return tuple(map(int, re.sub(r"(\.0+)+\Z", "", found[1]).split("."))) if found else ()

@@ -24,7 +24,7 @@ from quorumseal.statements.image_file_split import files_in, images_in
 from quorumseal.statements.notes import check_ticket, request_notes, require_readable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
-from quorumseal.terminal.record_screen import draw_own_findings
+from quorumseal.terminal.record_screen import draw_earlier_reasons, draw_own_findings
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from signer_agent.agent import Agent
@@ -240,6 +240,8 @@ def draw_request(context: CommandContext, params: RequestParams, review: Review,
     screen.facts(facts)
     if params.reason is not None:
         screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
+    if earlier := ceremonies_of(context.agent.history, *params.release):
+        draw_earlier_reasons(screen, context.agent.record(earlier), request.action)
     draw_own_findings(screen, review.findings)
     check_approvable(review.files, None)
     if params.uploads:

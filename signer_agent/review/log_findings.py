@@ -5,7 +5,6 @@ These findings flag unusual requests, such as one that was rejected before, lift
 version that imitates another. An ordinary release has none of them.
 """
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
@@ -40,6 +39,7 @@ from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
+from signer_agent.releases.release_history import version_numbers
 
 NOT_APPROVED_BY_YOU: Final = "not-approved-by-you"
 OTHER_REQUEST: Final = "other-request"
@@ -111,7 +111,7 @@ def find_suspicious_version(version: str, last_versions: Sequence[str]) -> Itera
     """Warn if a version looks like a released version, such as 1.O for 1.0, or is lower than the latest."""
     if twins := [other for other in last_versions if other != version and _fold(other) == _fold(version)]:
         yield warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
-    own, last = _numbers(version), _numbers(last_versions[0]) if last_versions else ()
+    own, last = version_numbers(version), version_numbers(last_versions[0]) if last_versions else ()
     if own and own < last:
         message = f"Version {version} is lower than the last released version, {last_versions[0]}"
         yield warning("lower-version", message)
@@ -344,9 +344,3 @@ def _find_affected_releases(request: Request, context: RequestContext) -> Iterat
 def _fold(version: str) -> str:
     """Normalize a version so that versions that look alike compare as equal."""
     return version.casefold().removeprefix("v").translate(_LOOKALIKE_CHARACTERS)
-
-
-def _numbers(version: str) -> tuple[int, ...]:
-    """Return a version's leading numbers without trailing zeros. Suffixes are ignored, as schemes differ."""
-    found = re.match(r"[vV]?(\d+(?:\.\d+)*)", version)
-    return tuple(map(int, re.sub(r"(\.0+)+\Z", "", found[1]).split("."))) if found else ()

@@ -69,7 +69,7 @@ def run(options: Options) -> int:
         unfinished = [
             record for record in read_unfinished(context.agent) if options.product in (None, record.product)
         ]
-        duties = duties_of(context.name, unfinished)
+        duties = [] if _is_shut_out(context) else duties_of(context.name, unfinished)
         records, has_more = _choose_rows(context, options, duties, unfinished)
         to_sign = _proposals_to_sign(context)
         to_accept = describe_unaccepted(context.agent)
@@ -91,6 +91,12 @@ def run(options: Options) -> int:
             _draw_rows(context, records, has_more=has_more)
             _draw_commands(context, duties, to_sign, to_accept, records)
     return ExitCode.DONE
+
+
+def _is_shut_out(context: CommandContext) -> bool:
+    """Return whether the coordinator denies the user's membership, so that it would refuse every command."""
+    error = context.agent.sync_error
+    return error is not None and error.code == "caller.unknown"
 
 
 def _examine_stops(context: CommandContext) -> StopReport:
@@ -171,7 +177,7 @@ def _draw_summary(
         count = count_text(len(to_sign), "policy change is", "policy changes are")
         screen.say(Severity.WAITING, f"{count} waiting for your signature.")
 
-    if not (duties or to_sign or to_accept):
+    if not (duties or to_sign or to_accept or _is_shut_out(context)):
         idle = (
             "No requests are waiting for your approval."
             if has_releases

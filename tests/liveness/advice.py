@@ -57,6 +57,7 @@ class Team:
         """Check the duties whose absence the end result would hide, because a rival can finish first."""
         for wish in self._oracle.repeatable(Action.RELEASE):
             commands = self._commands_for(wish.signer, wish.version, PendingAction.REPEAT)
+            commands += self._commands_for(wish.signer, wish.version, PendingAction.ESCALATE_AGAIN)
             keeps_files = any("FILE" not in command for command in commands)
             assert keeps_files, f"Forgotten request: {wish.signer}'s release of {wish.version}."
 
@@ -130,7 +131,7 @@ class Team:
 
         most_urgent: dict[str, Duty] = {}
         for duty in duties:
-            if duty.action not in _NOT_FOLLOWED:
+            if duty.action not in _NOT_FOLLOWED and not self._awaits_signature_files(duty):
                 most_urgent.setdefault(duty.version, duty)
 
         for duty in most_urgent.values():
@@ -139,6 +140,14 @@ class Team:
             self._follow(name, duty)
             self.followed.add(duty.action)
         return bool(most_urgent)
+
+    def _awaits_signature_files(self, duty: Duty) -> bool:
+        """Return whether the bundle is already replaced, and ``fetch`` has said to come back later."""
+        if duty.action is not PendingAction.REPLACE_BUNDLE:
+            return False
+
+        is_replaced = self._org.delivered[duty.version].action is Action.RELEASE
+        return is_replaced and duty.version not in self._org.signed
 
     def _list_duties(self, name: str) -> list[Duty]:
         listing = self._laptops.run(name, "quorumseal list --json")

@@ -19,7 +19,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
-from quorumseal.rpc.transport import ReleaseKeyStatus
+from quorumseal.rpc.transport import PublishedRelease, ReleaseKeyStatus
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.inspection.inspector_runner import InspectionResult
 from tests.harness.agents import write_key
@@ -53,6 +53,12 @@ class _Transport(PublishingTransport):
         for version, build in product(VERSIONS, BUILDS):
             content = content_of(version, build)
             self.artifacts[sha256(content).digest()] = content
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        published = super().get_published(request)
+        if any(ceremony.request.digest == request for ceremony in self.org.list_unsigned()):
+            return replace(published, signing_delay="the release key has not signed")
+        return published
 
     def get_release_key_status(self, release: str = "") -> ReleaseKeyStatus:  # noqa: ARG002
         unsigned = tuple(ceremony.release for ceremony in self.org.list_unsigned())

@@ -64,7 +64,7 @@ class Organization(InMemoryOrg):
 
         administrators = " ".join(ADMINISTRATORS)
         root = replace(ROOT, signers=tuple(signer(name, "root") for name in ADMINISTRATORS))
-        super().__init__(root, administrators, log=witnessed_log(administrators), **self._policy_fields())
+        super().__init__(root, administrators, log=witnessed_log(administrators), **self.policy_fields())
         self.signs_findings = True
 
         self.policies_since_acceptance = {holder: [self.state.policy] for holder in self.holders}
@@ -86,7 +86,7 @@ class Organization(InMemoryOrg):
 
     def adopt_changes(self, **changes: Any) -> None:
         """Adopt the next policy, and resume the requests of CI jobs as the coordinator would."""
-        self.change(**self._policy_fields(), **changes)
+        self.change(**self.policy_fields(), **changes)
         for policies in self.policies_since_acceptance.values():
             policies.append(self.state.policy)
 
@@ -94,7 +94,7 @@ class Organization(InMemoryOrg):
             with suppress(QuorumsealError):
                 self.resume(interrupted.request)
 
-    def _policy_fields(self) -> dict[str, Any]:
+    def policy_fields(self) -> dict[str, Any]:
         signers = [signer(self.label_of(name), role) for name, role in self.roles.items()]
         signers.append(signer("ci", "engineering", machine=True))
         signers.append(signer("pub", PUBLISHERS, machine=True))

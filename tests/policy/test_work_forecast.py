@@ -168,3 +168,21 @@ def test_a_decoy_does_not_hide_that_a_departure_ends_a_stop() -> None:
     org.submit_request("bob", "revoke")
 
     assert "ends the revoke request for widget 1.0 by dan" in forecast(org, **without("dan"))[-1]
+
+
+def test_an_emergency_stops_verifying_only_if_it_loses_an_approver() -> None:
+    org = InMemoryOrg()
+    org.release(action="break-glass")
+
+    assert forecast(org, **without("dan")) == []
+    (text,) = forecast(org, **without("carol"))
+    assert text.startswith("! After this change, widget 1.0 stops verifying")
+
+
+def test_an_emergency_stands_for_the_regular_request_that_it_will_reopen() -> None:
+    org = InMemoryOrg()
+    org.escalate(org.submit_request(), "rita")
+
+    (text,) = forecast(org)
+
+    assert "rita will be asked to declare the emergency again" in text

@@ -232,6 +232,33 @@ def test_a_hold_cannot_finish_without_its_rule(org: InMemoryOrg) -> None:
 # Emergencies
 
 
+def test_nobody_is_asked_for_a_request_that_their_emergency_opens_too(org: InMemoryOrg) -> None:
+    org.escalate(org.submit_request(), "rita")
+    org.submit_request("bob", artifacts=OTHER_FILES)
+    org.change()
+
+    assert duties(org) == ["repeat bob", "escalate-again rita"]
+
+
+def test_unfinished_attempts_omit_finished_canceled_stolen_and_expired_requests(org: InMemoryOrg) -> None:
+    org.release()
+    org.submit_request("bob", "hold")
+    org.release(action="hold")
+    org.cancel(org.submit_request("alice", "hold"), "alice")
+    org.submit_request("dan", "hold")
+    first = org.submit_request("carol", "hold")
+    org.change()
+    org.submit_request("carol", "hold")
+    org.change()
+    org.block("dan", "alice bob")
+
+    (attempt,) = org.record().unfinished_attempts(first.action)
+    assert attempt.digest == first.digest
+
+    org.wait(attempt.deadline - org.now + DAY)
+    assert org.record().unfinished_attempts(first.action) == []
+
+
 def test_an_emergency_is_declared_again_once_its_regular_request_is_open(org: InMemoryOrg) -> None:
     org.escalate(org.submit_request(), "alice")
     org.change()

@@ -353,7 +353,7 @@ def test_the_timeline_says_why_a_request_was_invalidated() -> None:
     org.submit_request()
     org.block("rita", "alice bob")
 
-    assert "because a key was blocked" in org.record().timeline[-1].description
+    assert "the coordinator reported a blocked key" in org.record().timeline[-1].description
 
 
 @pytest.mark.parametrize(

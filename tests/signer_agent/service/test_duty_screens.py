@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from signer_agent.service.doctor_checks import examine
@@ -215,3 +216,28 @@ def test_the_duty_to_replace_an_emergency_bundle_ends_when_the_ratified_one_is_f
     people.run("rita", "fetch widget@1.0")
 
     assert "quorumseal fetch widget@1.0" not in commands_of(people, "rita")
+
+
+def test_equally_urgent_releases_are_offered_in_ascending_version_order(people: CliOrg) -> None:
+    for version in "1.10", "1.9":
+        people.org.submit_request(version=version)
+
+    assert commands_of(people, "alice") == ["quorumseal approve widget@1.9", "quorumseal approve widget@1.10"]
+
+
+def test_a_removed_member_is_not_advised_to_approve(people: CliOrg) -> None:
+    people.org.submit_request()
+    assert "quorumseal approve" in people.run("dan", "list").text
+    people.link.change_page = Mock(side_effect=QuorumsealError("caller.unknown"))
+
+    text = people.run("dan", "list").text
+
+    assert "you are no longer a member" in text
+    assert "quorumseal approve" not in text
+    assert "waiting for your approval" not in text
+
+
+def test_the_cause_of_a_void_request_is_attributed_to_the_coordinator(people: CliOrg) -> None:
+    people.org.force("abort", {"ending": "void"}, people.org.submit_request())
+
+    assert "the coordinator reported a blocked key" in people.run("rita", "list").text

@@ -5,7 +5,7 @@ package command
 const (
 	downloadAgain = "Download the file again. If the error persists, notify {organization}."
 	report        = "Notify {organization}, because Quorumseal does not produce files with this problem."
-	ratified      = "Check whether {organization} has published the ratified (fully approved) bundle of this version, which has no @break-glass in its name, and download it."
+	ratified      = "Check whether {organization} has published the ratified (fully approved) bundle of this version, and download it. It may have the same file name as the bundle that you have."
 	latestStatus  = "Download {organization}'s latest status.json, and specify it with --status."
 	orOffline     = "Download status.json from your trust file's status_url, and specify it with --status. If that server is unavailable, add --offline. You might then accept a release that {organization} has revoked."
 	replace       = "Ask {organization} which version replaces this one."

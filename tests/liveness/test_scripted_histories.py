@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replays histories in which real people followed their advice, but were not told what they had to know."""
+
+from collections.abc import Iterator
+
+import pytest
+
+from quorumseal.kernel.statements import Request
+from quorumseal.messages.work_forecast import effect_text, is_routine
+from quorumseal.policy.work_forecast import forecast_work
+from quorumseal.rules.release_validity import Validity
+from tests.harness.publishers import PYPI
+from tests.liveness.laptops import Laptops, open_laptops
+from tests.liveness.organization import Organization, files_of
+from tests.policy.harness import context_of
+
+FETCH = "quorumseal fetch widget@1.0"
+
+
+@pytest.fixture
+def org() -> Organization:
+    return Organization(has_holders=False)
+
+
+@pytest.fixture
+def laptops(org: Organization) -> Iterator[Laptops]:
+    with open_laptops(org) as opened:
+        yield opened
+
+
+def request(org: Organization, action: str) -> Request:
+    notes = org.request_notes("Logins fail.")
+    return org.submit_request("frank", action, "1.0", artifacts=files_of("1.0", "first"), notes=notes)
+
+
+def complete(org: Organization, action: str) -> None:
+    org.approve(request(org, action), "dan erin")
+    org.wait(org.settings.veto_window)
+    org.cosign_checkpoint()
+
+
+def deliver_emergency(org: Organization) -> None:
+    complete(org, "break-glass")
+    assert org.deliver_releases() == ["1.0"]
+
+
+def test_an_administrator_is_warned_before_a_delivered_emergency_stops_verifying(org: Organization) -> None:
+    deliver_emergency(org)
+    org.labels["dan"] = "dan/2"
+    proposal = org.propose("", **org.policy_fields())
+
+    effects = forecast_work(proposal, context_of(org), unsigned=(), at=org.now)
+
+    warnings = [effect_text(effect) for effect in effects if not is_routine(effect)]
+    assert "widget 1.0 stops verifying" in " ".join(warnings)
+
+
+def test_an_emergency_that_lost_an_approvers_key_is_not_called_expired(
+    org: Organization, laptops: Laptops
+) -> None:
+    deliver_emergency(org)
+    org.labels["dan"] = "dan/2"
+    org.adopt_changes()
+    assert org.validity("1.0") is Validity.LAPSED
+
+    screen = laptops.run("frank", "quorumseal list").text
+
+    assert "expired" not in screen
+    assert "does not count under the current policy" in screen
+
+
+def test_whoever_replaces_a_temporary_bundle_is_told_where(org: Organization, laptops: Laptops) -> None:
+    deliver_emergency(org)
+    complete(org, "release")
+    org.sign_releases()
+
+    listing = laptops.run("frank", "quorumseal list").text
+    fetched = laptops.run("frank", FETCH).text
+
+    assert f"delivered to {PYPI.name} with a temporary bundle" in listing
+    assert "✓ widget@1.0" not in listing
+    assert f"replace the bundle for {PYPI.name} with widget@1.0.quorumseal.json" in fetched
+    assert "The publisher will not" in fetched
+
+
+def test_the_duty_to_replace_a_bundle_lasts_until_the_signature_files_are_fetched(
+    org: Organization, laptops: Laptops
+) -> None:
+    deliver_emergency(org)
+    complete(org, "release")
+
+    laptops.run("frank", FETCH)
+    assert FETCH in laptops.run("frank", "quorumseal list").text
+
+    org.sign_releases()
+    laptops.run("frank", FETCH)
+    assert FETCH not in laptops.run("frank", "quorumseal list").text
+
+
+@pytest.mark.parametrize("action", ["hold", "revoke", "break-glass"])
+def test_those_who_repeat_or_support_interrupted_work_see_its_original_reason(
+    org: Organization, laptops: Laptops, action: str
+) -> None:
+    if action != "break-glass":
+        complete(org, "release")
+    request(org, action)
+    org.adopt_changes()
+    files = "FILE" if action == "break-glass" else ""
+    command = laptops.fill_in(f"quorumseal {action} widget@1.0 {files} --reason TEXT", "1.0")
+
+    for name in "dan", "erin":
+        screen = laptops.run(name, command).text
+
+        assert "unfinished request by frank │ Logins fail." in screen
