@@ -27,7 +27,7 @@ def test_two_people_type_one_command_each_and_the_third_ratifies_with_one(team: 
     assert "This is also your permanent, regular approval for the engineering role." in first
     assert "Emergency: widget 1.0 needs approval now. It is waiting for bob, carol, or rita." in first
     assert "NOT" not in first
-    assert team.run("bob", "list").text.count("widget") == 2, "one row, and one suggested command"
+    assert team.run("bob", "list").text.count("widget@") == 2, "one row, and one suggested command"
     second = team.run("bob", "approve", "yes").text
     assert "Logins fail." in second
     assert "unless someone vetoes it" in second
