@@ -6,7 +6,7 @@ import shutil
 import socket
 import ssl
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
@@ -17,6 +17,7 @@ from coordinator.commands.invitations import address_for_jobs
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.addresses import read_addresses
 from coordinator.membership.operator_changes import read_pending
+from coordinator.notifications.dispatcher import ADDRESS_COMMAND
 from coordinator.process.server_certificate import ServerTls, read_tls
 from coordinator.server.database_checks import check_database
 from coordinator.server.monitoring_server import Health, fetch_health
@@ -108,13 +109,24 @@ def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[
     yield passed_check(
         f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}"
     )
-    yield from (result_from_error(settings.directory.complete(error)) for error in health.faults)
+    for error in _once_per_address(health.faults):
+        yield result_from_error(settings.directory.complete(error))
     yield from (warning(found.reason, found.next_step, found.command) for found in health.warnings)
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
     tls = read_tls(settings.tls_certificate, settings.tls_key)
     for address in settings.address.split(","):
         yield _try_address(address, tls)
+
+
+def _once_per_address(faults: Iterable[UserFacingError]) -> list[UserFacingError]:
+    """Keep one fault for each wrong address, which otherwise causes one for every release."""
+    kept: list[UserFacingError] = []
+    for fault in faults:
+        is_about_address = fault.command.startswith(ADDRESS_COMMAND)
+        if not is_about_address or all(fault.command != other.command for other in kept):
+            kept.append(fault)
+    return kept
 
 
 def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[DiagnosticResult]:

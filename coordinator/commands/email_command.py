@@ -8,6 +8,7 @@ from typing import Final
 
 from coordinator.commands.mail_setup import read_named_address
 from coordinator.membership.addresses import read_addresses, store_address
+from coordinator.membership.store import load_membership
 from coordinator.notifications.dispatcher import find_settings
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
@@ -18,6 +19,7 @@ from coordinator.server.settings import (
     read_settings,
 )
 from quorumseal.channels.email_channel import EmailChannel
+from quorumseal.channels.notification import AUDIT, recipients
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
@@ -57,11 +59,17 @@ def run(options: Options) -> int:
         settings = read_settings(directory)
         _check_not_overridden(changes, directory)
         with settings.open_database() as storage:
-            check_database(settings, storage)
+            state = check_database(settings, storage)
             with storage.writing() as transaction:
                 for name, address in changes.items():
                     store_address(transaction, name, address)
                 addresses = read_addresses(transaction)
+                invited = load_membership(transaction).credentials.values()
+
+    if state is None:
+        known = frozenset(credential.name for credential in invited) | {AUDIT}
+    else:
+        known = recipients(state)
 
     if options.json:
         print_json({"done": True, "addresses": addresses})
@@ -72,6 +80,11 @@ def run(options: Options) -> int:
     screen.say(Severity.FACT, f"The coordinator has stored {count}.")
     for name, address in sorted(addresses.items()):
         screen.add(f"{name}: {address}")
+    for name in sorted(addresses.keys() - known):
+        screen.say(
+            Severity.WARNING, f"{name} is not a member, and gets no email until the policy lists that name."
+        )
+        screen.command("To delete the address:", directory.command(f"coordinator email --remove {name}"))
     screen.command("To check that everyone can be notified:", directory.command("doctor"))
     return ExitCode.DONE
 

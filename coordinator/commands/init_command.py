@@ -180,6 +180,14 @@ def _choose_policy_file(options: Options) -> str:
     )
     if options.policy is not None and not any(drafting):
         return read_policy_file(options.policy)
+    if options.policy is not None and (options.holder or options.holders_as_witnesses):
+        reason = "With --policy, the key share holders must be listed in the policy file"
+        next_step = (
+            'For each holder, add a line such as sec-1 = ["holders"] under [machines]. To make them the '
+            "witnesses, set members and threshold under [witnesses]. Then use --policy alone, without "
+            "--holder or --holders-as-witnesses."
+        )
+        raise UserFacingError("usage.arguments", reason, next_step)
     if options.policy is not None or not (options.product and options.signer):
         reason = "This command needs either both --product and --signer, or --policy alone"
         command = "quorumseal coordinator init --help"

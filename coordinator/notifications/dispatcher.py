@@ -25,6 +25,7 @@ from coordinator.notifications.duty_events import (
 )
 from coordinator.notifications.policy_events import draw_policy_events
 from coordinator.notifications.release_events import APPROVED, ReleaseEvents
+from coordinator.publishing.export_progress import find_export
 from coordinator.publishing.release_scans import (
     MAX_BACKLOG_ITEMS,
     MAX_PAGE_RELEASES,
@@ -36,6 +37,7 @@ from coordinator.publishing.signing_facts import read_signing_facts
 from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.channels.notification import (
+    AddressError,
     Channel,
     Message,
     Notification,
@@ -72,6 +74,7 @@ MAX_RETRY_DELAY: Final = timedelta(minutes=2)
 
 The delay is short because a veto window can be only a few minutes long.
 """
+ADDRESS_COMMAND: Final = "quorumseal coordinator email"
 _UPLOAD_POLL_INTERVAL: Final = timedelta(seconds=2)
 _POLICY: Final = "the policy"
 _DUTIES: Final = "duties"
@@ -297,7 +300,8 @@ class ChannelDispatcher:
         now = self._context.now()
         with self._context.log() as (state, history):
             record, ceremonies = self._read_release(release, state, history, now)
-            events = ReleaseEvents(record, ceremonies, state, history)
+            export = find_export(self._context.get_value, release)
+            events = ReleaseEvents(record, ceremonies, state, history, export)
             notifications = list(events.draw())
         # Approvers are invited once they can download the files. Urgent requests never wait.
         regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)
@@ -358,6 +362,9 @@ class ChannelDispatcher:
             if not error.is_down:
                 addresses = self._context.addresses()
                 self._refused.update({name: addresses.get(name) for name in message.to})
+            if isinstance(error, AddressError):
+                error.next_step = "Sending is retried for a week. To correct the address:"
+                error.command = f"{ADDRESS_COMMAND} {message.to[0]}=ADDRESS"
             raise
 
         self.is_down = False

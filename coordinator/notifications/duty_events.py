@@ -5,6 +5,7 @@ One policy change can interrupt a hundred requests, so each person gets one mess
 This module never decides who can do what, and takes all advice from ``quorumseal.terminal.duty_text``.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Final
@@ -45,6 +46,7 @@ class Duty(Frozen):
     release: str
     step: NextStep
     explanation: str
+    label: str
     command: str
 
     @property
@@ -81,7 +83,8 @@ def assign_duties(record: ReleaseRecord, state: LogState, reaches: Callable[[str
                     recipient=name,
                     release=f"{record.product}@{record.version}",
                     step=step,
-                    explanation=f"{explain_duty(step, record, viewer)}\n{label}",
+                    explanation=explain_duty(step, record, viewer),
+                    label=label,
                     command=command,
                 )
 
@@ -107,13 +110,18 @@ def summarize_duties(duties: Sequence[Duty], *, since: datetime) -> Notification
     first = ordered[0]
     releases = list(dict.fromkeys(duty.release.replace("@", " ") for duty in ordered))
 
-    if len(ordered) == 1:
-        paragraphs = [first.explanation]
+    tasks = defaultdict(list)
+    for duty in ordered:
+        tasks[duty.label, duty.command].append(duty.explanation)
+
+    if len(tasks) == 1:
+        (explanations,) = tasks.values()
+        paragraphs = [_describe_task(explanations, first.label)]
         command = first.command
     else:
-        listed = ordered[:_MAX_LISTED_DUTIES]
-        paragraphs = [f"You have {len(ordered)} new tasks for {names_text(releases)}."]
-        paragraphs += [f"{duty.explanation}\n{COMMAND_INDENT}{duty.command}" for duty in listed]
+        paragraphs = [f"You have {len(tasks)} new tasks for {names_text(releases)}."]
+        for (label, task_command), explanations in list(tasks.items())[:_MAX_LISTED_DUTIES]:
+            paragraphs.append(f"{_describe_task(explanations, label)}\n{COMMAND_INDENT}{task_command}")
         paragraphs.append("To see everything that is waiting:")
         command = "quorumseal list"
 
@@ -128,3 +136,8 @@ def summarize_duties(duties: Sequence[Duty], *, since: datetime) -> Notification
         paragraphs=tuple(paragraphs),
         command=command,
     )
+
+
+def _describe_task(explanations: Sequence[str], label: str) -> str:
+    """Give the reasons for one command, followed by the advice that they share."""
+    return "\n".join([*explanations[:_MAX_LISTED_DUTIES], label])

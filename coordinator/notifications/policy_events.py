@@ -6,16 +6,19 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.channels.notification import Notification, everybody, members
+from quorumseal.kernel.policy import Policy
 from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.messages.status_size import find_size_warning
+from quorumseal.policy.threshold_keys import find_keys_to_accept
 from quorumseal.replay import index_keys
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.rules.proposals import Proposal, awaited_signers
-from quorumseal.statements.policy_settings import unblocks_of
+from quorumseal.statements.policy_settings import has_readable_settings, unblocks_of
 from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.holder_text import ACCEPTANCE_ADVICE
 from quorumseal.terminal.times import day_text, time_text
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
@@ -95,6 +98,27 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
             subject=f"{state.root.organization} has a new policy",
             paragraphs=(text,),
             command="quorumseal policy show",
+        )
+        yield from _invite_holders(old, state, newest.entry.at)
+
+
+def _invite_holders(old: Policy, state: LogState, at: datetime) -> Iterator[Notification]:
+    if not has_readable_settings(state.policy):
+        return
+
+    holders = {name for _, key in find_keys_to_accept(old, state.policy) for name in key.holders}
+    for name in sorted(holders):
+        yield Notification(
+            kind="accept",
+            about=state.policy.digest,
+            at=at,
+            to=frozenset({name}),
+            subject=f"Action needed: review the new policy on {name}",
+            paragraphs=(
+                f"Until you accept the new policy, {name} does not sign the releases that depend on it.",
+                f"{ACCEPTANCE_ADVICE} To see what is new, run on {name}:",
+            ),
+            command="quorumseal release-key accept",
         )
 
 

@@ -15,7 +15,16 @@ from coordinator.notifications.request_events import (
     describe_approvals,
     warnings_suffix,
 )
-from quorumseal.channels.notification import AUDIT, Notification, everybody, half_time, latest_round
+from coordinator.publishing.export_progress import ExportRecord
+from quorumseal.channels.notification import (
+    AUDIT,
+    COMMAND_INDENT,
+    Notification,
+    everybody,
+    half_time,
+    latest_round,
+    members,
+)
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import NextStep, PendingAction
@@ -30,6 +39,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.termination import with_signed_end
 from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
 from quorumseal.statements.notes import GoAhead, Unreadable
+from quorumseal.statements.policy_settings import threshold_keys_of
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.duty_text import command_text
 from quorumseal.terminal.formatting import names_text
@@ -40,6 +50,8 @@ APPROVED: Final = "approved"
 MIN_APPROVED_TIME: Final = timedelta(seconds=10)
 """Delays an "approved" notification, because an agent may cosign the log just before it revokes a release."""
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
+MAX_WAIT_FOR_SIGNATURES: Final = timedelta(days=30)
+"""Limits how long a release is watched, because the holders may never sign it."""
 _UNSETTLED: Final = (
     DeliveryState.PENDING,
     DeliveryState.DELIVERING,
@@ -54,8 +66,14 @@ class ReleaseEvents:
     """Derives the notifications for one release from its record and the states of its requests."""
 
     def __init__(
-        self, record: ReleaseRecord, ceremonies: Sequence[CeremonyState], state: LogState, history: LogHistory
+        self,
+        record: ReleaseRecord,
+        ceremonies: Sequence[CeremonyState],
+        state: LogState,
+        history: LogHistory,
+        export: ExportRecord | None,
     ) -> None:
+        self._export = export
         self._record, self._state, self._history = record, state, history
         self._ceremonies = {ceremony.request.digest: ceremony for ceremony in ceremonies}
         self._main = record.request(record.main_request)
@@ -71,7 +89,24 @@ class ReleaseEvents:
             or verdict.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.HELD)
             or (verdict.state is ReleaseState.APPROVED and verdict.break_glass)
             or bool(self._record.deliveries_in(*_UNSETTLED))
+            or (self._expects_signatures() and self._find_signing_time() is None)
         )
+
+    def _expects_signatures(self) -> bool:
+        """Return whether the release is valid, and was recently approved under the current threshold key."""
+        product = self._record.product
+        key = threshold_keys_of(self._state.policy).get(product)
+        if key is None or key != threshold_keys_of(self._ceremony.policy).get(product):
+            return False
+
+        is_recent = self._record.as_of < self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_SIGNATURES
+        return is_recent and self._record.verdict.validity is Validity.GOOD
+
+    def _find_signing_time(self) -> datetime | None:
+        export = self._export
+        if export is None or not export.is_done or export.request != self._main.digest:
+            return None
+        return export.published_at
 
     def draw(self) -> Iterator[Notification]:
         """Yield the notifications for this release.
@@ -196,7 +231,7 @@ class ReleaseEvents:
                 at=at,
                 line=f"{self._name} is a break-glass release, which expires without the regular approvals",
             )
-            yield replace(notice, round=str(at))
+            yield replace(notice, round=str(at), paragraphs=(*notice.paragraphs, *self._describe_reports()))
         elif since < freed <= record.as_of:
             subject = f"The hold on {self._name} has ended"
             notice = self._status_notice("hold-ended", subject, at=freed, line=f"{self._name} is valid again")
@@ -207,6 +242,37 @@ class ReleaseEvents:
             details = (*describe_approvals(main), *map(delivery_line, record.deliveries))
             notice = self._status_notice(APPROVED, subject, *details, at=since + MIN_APPROVED_TIME)
             yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
+
+        if not is_in_doubt and not record.late_vetoers:
+            yield from self._draw_late_signatures(announced_at=since + MIN_APPROVED_TIME)
+
+    def _draw_late_signatures(self, *, announced_at: datetime) -> Iterator[Notification]:
+        """Announce the signatures that the requester could not fetch when they heard of the approval."""
+        signed_at = self._find_signing_time()
+        if signed_at is None or signed_at <= announced_at or not self._expects_signatures():
+            return
+
+        requester = members(self._state) & {self._main.requester}
+        yield Notification(
+            kind="signed",
+            about=self._main.digest,
+            at=signed_at,
+            to=requester or self._state.root.persons,
+            subject=f"The signature files of {self._name} are ready",
+            paragraphs=(
+                f"The release key has now signed {self._name}.",
+                "Download the signature files, and publish them next to the release files.",
+            ),
+            command=f"quorumseal fetch {self._ceremony.release}",
+        )
+
+    def _describe_reports(self) -> Iterator[str]:
+        """Yield the closing paragraphs of an emergency's notice, if its incident report is still owed."""
+        for step in self._steps(PendingAction.REPORT):
+            if step.request == self._main.digest:
+                command = COMMAND_INDENT + command_text(step, self._record)
+                yield f"{names_text(step.signers, 'or')} must submit an incident report:\n{command}"
+                yield "To see the release:"
 
     def _draw_deliveries(self) -> Iterator[Notification]:
         """Yield the results of deliveries. Nobody has to act on a failure that will be retried."""

@@ -45,6 +45,8 @@ VETO_REASON_HINT: Final = "The reason for the veto is in the release's timeline.
 """Replaces the reason itself, which is untrusted text from a signer."""
 _REQUESTER_INVITATION_DELAY: Final = timedelta(minutes=1)
 """Delays the requester's own invitation, because ``request`` usually submits their approval moments later."""
+_SHARED_ROLE_DELAY: Final = timedelta(seconds=10)
+"""Delays the invitations that the requester's approval can make needless. The request may be urgent."""
 _INVITATION_SUBJECTS: Final = {
     "release": "Please review {}",
     "ratification": "Please ratify the break-glass release of {}",
@@ -98,6 +100,9 @@ class RequestEvents:
         elif request.is_interrupted and is_abandoned and request.action is not Action.BREAK_GLASS:
             # Until the deadline, ``duty_events`` asks people to repeat the request.
             yield self._never_repeated_notice()
+        elif request.end_reason is EndReason.SUPERSEDED and not request.action.releases:
+            # Another hold or revocation has achieved as much, and everyone is told about that one.
+            return
         elif self._ceremony.ended_at is not None and not self._ceremony.is_committed:
             is_announced_with_regular = self._regular and _have_failed_together(request, self._regular)
             if not is_announced_with_regular:
@@ -187,7 +192,7 @@ class RequestEvents:
             # Whoever was invited before the emergency was approved must now be asked to ratify it.
             about=f"{request.digest} {request.kind}" if request.ratifies else request.digest,
             round=f"{round_at} {request.deadline}{self._link_round}",
-            at=max(now, self._asked_at + _REQUESTER_INVITATION_DELAY) if name == request.requester else now,
+            at=self._invitation_time(name),
             to=frozenset({name}),
             subject=subject.format(self._name) + warnings_suffix(len(warnings)),
             paragraphs=(
@@ -197,6 +202,17 @@ class RequestEvents:
             command=command,
             phone_links=self._phone_links([name]),
         )
+
+    def _invitation_time(self, name: str) -> datetime:
+        now = self._record.as_of
+        requester = self._request.requester
+        if name == requester:
+            return max(now, self._asked_at + _REQUESTER_INVITATION_DELAY)
+
+        for role in self._request.roles:
+            if role.missing == 1 and {name, requester} <= set(role.pending_approvers):
+                return max(now, self._asked_at + _SHARED_ROLE_DELAY)
+        return now
 
     def _offer_vetoes(self) -> Iterator[Notification]:
         """Notify, without reminders, the people who cannot approve but need a link in order to veto."""

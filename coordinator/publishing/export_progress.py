@@ -2,6 +2,7 @@
 """The progress records that the ``ReleaseExporter`` stores in the coordinator's database."""
 
 from collections.abc import Callable
+from datetime import datetime
 from typing import Final
 
 from coordinator.publishing.release_scans import Scan
@@ -36,6 +37,8 @@ class ExportRecord(Document):
     key: str
     """The ID of the product's release key, if it has one. After a change, the release is signed again."""
     is_done: bool = False
+    published_at: datetime | None = None
+    """When the files were published, if there were any."""
     awaited: tuple[AwaitedHolder, ...] | None = None
     """The key share holders because of which the last attempt failed."""
 

@@ -29,6 +29,7 @@ from coordinator.services.context import MAX_PAUSE_SECONDS, WAIT_SECONDS, Servic
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.messages.holders import HoldersAwaitedError
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.release_key import DIRECTORY
 from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.replay import index_keys
@@ -138,7 +139,7 @@ class ReleaseExporter:
         if ceremony_state:
             key = find_release_key(state.policy, ceremony_state.request.product)
             wanted = ExportRecord(request=ceremony_state.request.digest, key=key.id if key else "")
-        if record is not None and replace(record, is_done=False, awaited=None) != wanted:
+        if record is not None and ExportRecord(request=record.request, key=record.key) != wanted:
             store_export(self._context.put_value, release, replace(record, is_done=False))
             self._context.publish_signatures(release, {})
             store_export(self._context.put_value, release, record := None)
@@ -156,8 +157,10 @@ class ReleaseExporter:
         """Make and publish a release's files, or record the key share holders that they are waiting for."""
         updated = replace(record, awaited=None)
         try:
-            self._context.publish_signatures(ceremony.release, self._make(ceremony))
-            updated = replace(updated, is_done=True)
+            files = self._make(ceremony)
+            self._context.publish_signatures(ceremony.release, files)
+            published_at = truncate_to_milliseconds(self._context.now()) if files else None
+            updated = replace(updated, is_done=True, published_at=published_at)
         except HoldersAwaitedError as error:
             updated = replace(updated, awaited=error.holders)
             is_refused = any(holder.reason.is_refusal for holder in error.holders)

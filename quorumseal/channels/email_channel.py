@@ -14,7 +14,7 @@ from enum import StrEnum
 from hashlib import sha256
 from typing import Final
 
-from quorumseal.channels.notification import COMMAND_INDENT, Message, SendError
+from quorumseal.channels.notification import COMMAND_INDENT, AddressError, Message, SendError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.system.http_client import HttpClient, HttpRequestError, describe_network_error, tls_context
 
@@ -61,14 +61,14 @@ class EmailChannel(Frozen):
         try:
             mail = _write_email(message, self.sender, self.mailboxes[name], at)
         except (AttributeError, LookupError, ValueError):  # One odd address must not stop the others' email.
-            raise SendError(f"cannot write an email to {name}'s address") from None
+            raise AddressError(f"cannot write an email to {name}'s address") from None
 
         try:
             with self.client.open_socket(self.host, self.port) as connected:
                 self._submit(connected, mail, self.mailboxes[name])
         except smtplib.SMTPRecipientsRefused as error:
             code = max(code for code, _ in error.recipients.values())
-            raise SendError(f"the SMTP server rejected {name}'s address with code {code}") from None
+            raise AddressError(f"the SMTP server rejected {name}'s address with code {code}") from None
         except smtplib.SMTPDataError as error:
             raise SendError(f"the SMTP server rejected {name}'s email with code {error.smtp_code}") from None
         except smtplib.SMTPResponseException as error:

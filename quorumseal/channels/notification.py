@@ -90,6 +90,10 @@ class SendError(UserFacingError):
         """Whether the whole channel is unavailable, so that messages to other people would also fail."""
 
 
+class AddressError(SendError):
+    """An email was not sent because of its recipient's address."""
+
+
 def members(state: LogState) -> frozenset[str]:
     """Return the names of all people in the policy or the root of trust, excluding machine signers."""
     return state.policy.persons | state.root.persons

@@ -115,10 +115,16 @@ def find_weak_keys(policy: Policy) -> Iterator[PolicyNotice]:
 
 def find_holder_effects(current: Policy, policy: Policy) -> Iterator[PolicyNotice]:
     """Say whose operators have to accept a proposed policy before their key signs everything under it."""
+    for product, key in find_keys_to_accept(current, policy):
+        yield notice("acceptance_needed", product=product, names=key.holders)
+
+
+def find_keys_to_accept(current: Policy, policy: Policy) -> Iterator[tuple[str, ThresholdKey]]:
+    """Yield each product and key whose holders have to accept the change from ``current`` to ``policy``."""
     for product, key in threshold_keys_of(policy).items():
         is_known = key == threshold_keys_of(current).get(product) and has_readable_settings(current)
         if find_unaccepted([current, policy] if is_known else [], policy, product):
-            yield notice("acceptance_needed", product=product, names=key.holders)
+            yield product, key
 
 
 def find_release_key_warnings(current: Policy, policy: Policy) -> Iterator[PolicyNotice]:

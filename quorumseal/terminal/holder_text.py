@@ -8,9 +8,10 @@ from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.terminal.formatting import names_text
 
 _ON: Final = "On {names}, run:"
-_OR_AGAIN: Final = (
-    "Accept only a change that you can explain, and release a new version if "
-    "there is none. To see what is new, run on {names}:"
+ACCEPTANCE_ADVICE: Final = "Accept a policy change only if you know why it was made."
+_ACCEPT: Final = (
+    f"{ACCEPTANCE_ADVICE} If there is nothing to accept, the release needs new approvals or a new version. "
+    "To see what is new, run on {names}:"
 )
 _TEXTS: Final = {
     HolderReason.UNLISTED: ("blocked, or without an agent", "To see the keys, run:", "policy show --keys"),
@@ -18,7 +19,7 @@ _TEXTS: Final = {
     HolderReason.NO_SHARE: ("share is missing", _ON, "doctor"),
     HolderReason.NOT_RUNNING: ("not running", _ON, "agent run"),
     HolderReason.KEY_NOT_ACCEPTED: ("key not accepted yet", _ON, "release-key accept"),
-    HolderReason.POLICY_NOT_ACCEPTED: ("approvals not accepted", _OR_AGAIN, "release-key accept"),
+    HolderReason.POLICY_NOT_ACCEPTED: ("approvals not accepted", _ACCEPT, "release-key accept"),
     HolderReason.REFUSED: ("refused", "Read the reason in the output of {names}, and run there:", "doctor"),
     HolderReason.INTERRUPTED: ("interrupted", "If this continues, run on {names}:", "doctor"),
 }

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the operator's side of email: ``coordinator init``, ``coordinator email``, and ``doctor``."""
 
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from coordinator.notifications.dispatcher import find_settings
 from coordinator.server.coordinator import running
+from coordinator.server.monitoring_server import fetch_health
 from quorumseal.channels.email_channel import EmailChannel
 from tests.coordinator.notifications.harness import mail_receiver
 from tests.harness.documents import sign
@@ -96,3 +98,45 @@ def test_doctor_names_a_dead_mail_server_missing_addresses_and_work_that_cannot_
     assert "The mail server 127.0.0.1:1 is not reachable" in text
     assert "bob, carol, dan, and rita would not be notified" in text
     assert "widget 2.0 cannot be finished" in text
+
+
+def count_faults() -> int:
+    health = fetch_health(settings())
+    return len(health.faults) if health else 0
+
+
+def test_doctor_reports_a_refused_address_once_with_the_command_that_corrects_it() -> None:
+    with mail_receiver() as server:
+        server.refused.add("alice@acme.example")
+        org = set_up_with_log(f"{ALICE} --smtp 127.0.0.1:{server.port}")
+        with running(settings()) as coordinator:
+            eventually(lambda: coordinator.context.get_notification_status().reachable == {"alice"})
+            coordinator.writer.clock.record_agreement()
+            org.now = coordinator.writer.clock.now()
+            for version in ("2.0", "3.0"):
+                coordinator.context.submit(sign(org.draft(action="break-glass", version=version), "rita"), [])
+            eventually(lambda: count_faults() == 2)
+
+            text = run_operator_command("doctor", exit_code=3).text
+
+    assert text.count("rejected alice's address") == 1
+    assert "quorumseal coordinator email alice=ADDRESS" in text
+
+
+@pytest.mark.parametrize("create", [set_up, set_up_with_log])
+def test_the_operator_is_told_if_a_name_is_not_a_member(create: Callable[[], object]) -> None:
+    create()
+
+    text = run_operator_command("coordinator email bob=b@x.example bbo=b@x.example audit=a@x.example").text
+
+    assert "bbo is not a member" in text
+    assert text.count("is not a member") == 1
+
+
+def test_an_address_with_an_encoded_word_is_refused() -> None:
+    set_up()
+
+    refused = run_operator_command("coordinator email bob==?utf-8?q??=@x.example", exit_code=2)
+
+    assert "expected one email address" in refused.text
+    assert run_operator_command("coordinator email --json").json["addresses"] == {}

@@ -72,6 +72,7 @@ def test_only_the_owner_can_read_the_new_data_directory() -> None:
         (f"{INIT} --signer dan", "such as alice=engineering"),
         ("coordinator init acme --product widget --signer alice=engineering", "[policy."),
         (f"{INIT} --policy policy.toml", "or --policy alone"),
+        ("coordinator init acme --policy policy.toml --holder sec-1", '["holders"] under [machines]'),
         ("coordinator init acme --policy missing.toml", "cannot be read"),
         (f"{INIT} --listen 0.0.0.0:7443", "--address was not specified"),
         (f"{INIT} --address 0.0.0.0", "expected an address such as"),

@@ -127,6 +127,13 @@ class MailReceiver:
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port: int = free.getsockname()[1]
         self.mails, self.answer = list[EmailMessage](), "250 OK"
+        self.refused: set[str] = set()
+
+    async def handle_RCPT(self, _: object, __: object, envelope: Envelope, address: str, ___: object) -> str:  # noqa: N802
+        if address in self.refused:
+            return "550 No such user"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
 
     async def handle_DATA(self, _: object, __: object, envelope: Envelope) -> str:  # noqa: N802
         self.mails.append(message_from_bytes(envelope.original_content or b"", policy=policy.default))

@@ -111,3 +111,71 @@ def test_a_refused_message_about_a_duty_is_sent_later() -> None:
     notifier.inbox.full = set()
     assert notifier.dispatch(MINUTE)[ACTION_NEEDED] == "rita"
     assert not notifier.host.problems
+
+
+def test_a_holder_that_delays_several_releases_gets_the_advice_once() -> None:
+    org = org_with_findings(**with_threshold_keys(widget="bob dan"))
+    notifier = Notifier(org)
+    holder = AwaitedHolder(name="dan", reason=HolderReason.POLICY_NOT_ACCEPTED)
+    key = org.state.policy.release_keys[0].key.id
+    for version in ("1.0", "2.0"):
+        export = ExportRecord(request=org.release(version).digest, key=key, awaited=(holder,))
+        store_export(cast(Any, notifier.host.put_value), f"widget@{version}", export)
+    notifier.host.values[CURSOR_KEY] = write_file(ExportCursor(due=("widget@1.0", "widget@2.0")))
+    notifier.dispatch(MINUTE)
+    notifier.dispatch(MINUTE)
+
+    message = notifier.message("dan")
+    (text,) = message.notification.paragraphs
+    assert text.count("is waiting for") == 2
+    assert text.count("Accept a policy change only if") == 1
+    assert message.command == "quorumseal release-key accept"
+
+
+def test_holders_hear_at_once_of_a_policy_only_if_they_have_to_accept_it() -> None:
+    org = org_with_findings(**with_threshold_keys(widget="bob dan"))
+    notifier = Notifier(org)
+    org.change()
+    assert notifier.dispatch() == {"acme has a new policy": EVERYBODY}
+
+    signers = org.state.policy.signers
+    org.change(
+        signers=tuple(
+            replace(signer, roles=signer.roles | {"security"}) if signer.name == "rita" else signer
+            for signer in signers
+        )
+    )
+    assert notifier.dispatch() == {
+        "acme has a new policy": EVERYBODY,
+        "Action needed: review the new policy on bob": "bob",
+        "Action needed: review the new policy on dan": "dan",
+    }
+    assert notifier.message("dan", "accept").command == "quorumseal release-key accept"
+
+
+def sign_release(notifier: Notifier, request: str) -> None:
+    org = notifier.org
+    key = org.state.policy.release_keys[0].key.id
+    export = ExportRecord(request=request, key=key, is_done=True, published_at=org.now)
+    store_export(cast(Any, notifier.host.put_value), "widget@1.0", export)
+
+
+def test_the_requester_is_told_once_to_fetch_late_signatures() -> None:
+    org = org_with_findings(**with_threshold_keys(widget="bob dan"))
+    notifier = Notifier(org)
+    request = org.release()
+    assert notifier.dispatch(DAY) == {"Approved: widget 1.0": "rita"}
+
+    sign_release(notifier, request.digest)
+    notifier.restart()
+    assert notifier.dispatch(MINUTE) == {"The signature files of widget 1.0 are ready": "rita"}
+    assert notifier.message("rita").command == "quorumseal fetch widget@1.0"
+    assert notifier.dispatch(MINUTE) == {}
+
+
+def test_prompt_signatures_get_no_message_of_their_own() -> None:
+    org = org_with_findings(**with_threshold_keys(widget="bob dan"))
+    notifier = Notifier(org)
+    sign_release(notifier, org.release().digest)
+
+    assert notifier.dispatch(MINUTE) == {"Approved: widget 1.0": "rita"}

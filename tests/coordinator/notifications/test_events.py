@@ -44,7 +44,8 @@ def test_a_requester_who_can_approve_is_notified_if_they_have_not_approved_after
     org.release()
     org.submit_request("alice", "revoke")
     subject = "Urgent: review the revocation of widget 1.0"
-    assert notifier.dispatch() == {subject: "bob carol dan"}
+    assert notifier.dispatch() == {subject: "carol dan"}
+    assert notifier.dispatch(MINUTE / 6) == {subject: "bob"}
     assert notifier.dispatch(MINUTE) == {subject: "alice"}
 
 
@@ -369,3 +370,34 @@ def test_everybody_is_told_when_a_publishers_confirmation_is_overdue() -> None:
     notifier.dispatch()
     ((subject, recipients),) = notifier.dispatch(15 * MINUTE).items()
     assert (subject.startswith('The publisher "pub" has not confirmed'), recipients) == (True, EVERYBODY)
+
+
+def test_nobody_is_invited_for_a_role_that_the_requester_fills_a_moment_later() -> None:
+    org = org_with_findings()
+    notifier = Notifier(org)
+    org.release()
+    request = org.submit_request("alice", "revoke")
+    assert notifier.dispatch() == {"Urgent: review the revocation of widget 1.0": "carol dan"}
+
+    org.approve(request, "alice")
+    assert notifier.dispatch(MINUTE) == {}
+
+
+def test_the_supporter_of_a_successful_revocation_hears_only_of_its_success() -> None:
+    org = org_with_findings()
+    notifier = Notifier(org)
+    org.release()
+    org.submit_request("bob", "revoke")
+    org.release(action="revoke")
+
+    assert notifier.dispatch(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
+
+
+def test_the_notice_of_an_approved_emergency_asks_for_the_incident_report() -> None:
+    org = org_with_findings()
+    notifier = Notifier(org)
+    org.release(action="break-glass")
+    notifier.dispatch()
+
+    text = "\n".join(notifier.message("rita", "provisional").notification.paragraphs)
+    assert "rita must submit an incident report:\n    quorumseal report widget@1.0 --reason TEXT" in text

@@ -8,6 +8,7 @@ from datetime import timedelta
 
 import pytest
 
+from coordinator.publishing.export_progress import find_export
 from quorumseal.release_key import DIRECTORY
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.threshold.frost import Nonces, add_scalars, write_scalar
@@ -56,6 +57,9 @@ def test_the_certificate_and_each_release_are_signed_once_and_a_revocation_withd
     request = site.org.commit()
     coordinator.work()
     assert coordinator.is_signed()
+    export = find_export(coordinator.get_value, "widget@1.0")
+    assert export is not None
+    assert export.published_at is not None
     site.public().verify(coordinator.status().certificates[site.key().key], *site.messages(None))
     assert (coordinator.errors, coordinator.status().waiting) == ({}, {})
     assert "This holder takes part in signing widget 1.0" in coordinator.holders["sec-1"].output[-1]

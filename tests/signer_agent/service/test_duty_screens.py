@@ -126,7 +126,7 @@ def test_an_invented_waiting_holder_stays_labeled_as_the_coordinators_report(peo
     text = people.run("dan", "list").text
 
     assert "The coordinator reports that the signing of widget 1.0 is waiting" in text
-    assert "Accept only a change that you can explain" in text
+    assert "Accept a policy change only if you know why it was made" in text
     assert "9.9" not in text
     assert commands_of(people, "alice") == []
 
