@@ -123,8 +123,8 @@ def _once_per_address(faults: Iterable[UserFacingError]) -> list[UserFacingError
     """Keep one fault for each wrong address, which otherwise causes one for every release."""
     kept: list[UserFacingError] = []
     for fault in faults:
-        is_about_address = fault.command.startswith(ADDRESS_COMMAND)
-        if not is_about_address or all(fault.command != other.command for other in kept):
+        is_about_address = fault.command == ADDRESS_COMMAND
+        if not is_about_address or all(fault.next_step != other.next_step for other in kept):
             kept.append(fault)
     return kept
 

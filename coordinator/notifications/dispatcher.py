@@ -74,7 +74,7 @@ MAX_RETRY_DELAY: Final = timedelta(minutes=2)
 
 The delay is short because a veto window can be only a few minutes long.
 """
-ADDRESS_COMMAND: Final = "quorumseal coordinator email"
+ADDRESS_COMMAND: Final = "quorumseal coordinator email NAME=ADDRESS"
 _UPLOAD_POLL_INTERVAL: Final = timedelta(seconds=2)
 _POLICY: Final = "the policy"
 _DUTIES: Final = "duties"
@@ -363,8 +363,8 @@ class ChannelDispatcher:
                 addresses = self._context.addresses()
                 self._refused.update({name: addresses.get(name) for name in message.to})
             if isinstance(error, AddressError):
-                error.next_step = "Sending is retried for a week. To correct the address:"
-                error.command = f"{ADDRESS_COMMAND} {message.to[0]}=ADDRESS"
+                error.next_step = f"Sending is retried for a week. To correct {message.to[0]}'s address:"
+                error.command = ADDRESS_COMMAND
             raise
 
         self.is_down = False

@@ -120,7 +120,7 @@ def test_doctor_reports_a_refused_address_once_with_the_command_that_corrects_it
             text = run_operator_command("doctor", exit_code=3).text
 
     assert text.count("rejected alice's address") == 1
-    assert "quorumseal coordinator email alice=ADDRESS" in text
+    assert "To correct alice's address: quorumseal coordinator email NAME=ADDRESS" in text
 
 
 @pytest.mark.parametrize("create", [set_up, set_up_with_log])
