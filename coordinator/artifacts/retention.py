@@ -13,7 +13,7 @@ from coordinator.storage.storage import Storage
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import approved_request, load_ceremony
+from quorumseal.replay.ceremony_state import EndReason, approved_request, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
@@ -34,8 +34,9 @@ def hashes_of(request: Request) -> list[bytes]:
 
 
 def find_unapproved(state: LogState, history: LogHistory, *, at: datetime) -> dict[str, list[bytes]]:
-    """Map each requester to the files of their open requests and of those that a policy change ended."""
-    interrupted = list_interrupted_work(state, history, at=at)
+    """Map each requester to the files of their unfinished work. ``ExpiredFiles`` has those that expired."""
+    unfinished = list_interrupted_work(state, history, at=at)
+    interrupted = (work for work in unfinished if work.ending is not EndReason.EXPIRED)
     found = defaultdict[str, list[bytes]](list)
     for ceremony in (*interrupted, *state.open_ceremonies.values()):
         found[ceremony.request.signer] += hashes_of(ceremony.request)

@@ -23,8 +23,7 @@ _TEMPLATES: Final = {
     "request remains, but its own requester can withdraw it.",
     Fate.VETO_ENDED: "This change ends the veto of {release} by {owners}.",
     Fate.STOPS_VERIFYING: "After this change, {release} stops verifying, because its break-glass approval "
-    "does not count under the new policy. If the change can wait, first ratify the release and publish its "
-    "permanent bundle.",
+    "does not count under the new policy. Only a ratification makes it permanent.",
 }
 
 

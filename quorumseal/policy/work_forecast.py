@@ -12,7 +12,6 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import Entry, EntryType
-from quorumseal.kernel.policy import Action
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.policy.key_and_release_history import PolicyContext
@@ -25,7 +24,7 @@ from quorumseal.replay.ceremony_state import EndReason, ceremonies_of, load_cere
 from quorumseal.replay.log_state import stage_unsigned_policy
 from quorumseal.replay.log_store import LogHistory, MemoryStore, StoredEntry
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop, is_in_time
+from quorumseal.rules.work import has_unfinished_stop
 
 _NEW_RELEASE_REQUESTS: Final = (
     PendingAction.REQUEST_AGAIN,
@@ -92,7 +91,7 @@ def forecast_work(
         facts = UnloggedFacts(lacks_signature=subject in reported)
         before = _read_record(subject, context, facts, at)
         after = _read_record(subject, future, facts, at)
-        ended_stops = _list_unfinished_stops(before, context) - _list_unfinished_stops(after, future)
+        ended_stops = _list_unfinished_stops(before) - _list_unfinished_stops(after)
         effects += _compare_validity(before, after)
         effects += _compare_requests(before, after, ended_stops, future)
         effects += _compare_vetoes(before, after, future)
@@ -161,9 +160,6 @@ def _compare_requests(
         old_step = _find_continuation(before, requests)
         step = _find_continuation(after, requests)
 
-        if step is None and _is_reopened_by_emergency(requests[0], after):
-            continue
-
         if step is None:
             pending = [*still_open, *lost]
             if old_step is not None:
@@ -197,13 +193,6 @@ def _find_continuation(record: ReleaseRecord, requests: Sequence[RequestRecord])
         if step.request in digests and step.action in actions and not step.is_optional:
             return step
     return None
-
-
-def _is_reopened_by_emergency(request: RequestRecord, record: ReleaseRecord) -> bool:
-    """Return whether a regular request will be repeated along with an emergency, which has its own effect."""
-    escalations = (step for step in record.next_steps if step.action is PendingAction.ESCALATE_AGAIN)
-    escalated_files = (set(record.request(step.request or "").files) for step in escalations)
-    return request.action is Action.RELEASE and set(request.files) in escalated_files
 
 
 def _is_same_task(old: NextStep | None, new: NextStep) -> bool:
@@ -242,12 +231,9 @@ def _describe_end(
     )
 
 
-def _list_unfinished_stops(record: ReleaseRecord, view: PolicyContext) -> set[str]:
-    ceremonies = ceremonies_of(view.history, record.product, record.version)
-    abandoned = find_abandoned_work(ceremonies, view.state, view.history)
-    unfinished = {work.request.digest for work in abandoned if is_in_time(work, at=record.as_of)}
-    unfinished.update(request.digest for request in record.requests if request.is_open)
-    return {digest for digest in unfinished if not record.request(digest).action.releases}
+def _list_unfinished_stops(record: ReleaseRecord) -> set[str]:
+    stops = (request for request in record.requests if not request.action.releases)
+    return {stop.digest for stop in stops if stop.is_open or stop.is_unfinished}
 
 
 def _compare_vetoes(

@@ -72,7 +72,7 @@ def find_duties(
 ) -> tuple[NextStep, ...]:
     """Return the next steps for a version, with the most urgent one last."""
     finder = _DutyFinder(progress, facts, state, history, at)
-    steps = [*finder.open_steps, *finder.for_abandoned_work(), *finder.for_missing_reports()]
+    steps = [*finder.open_steps, *finder.abandoned_steps, *finder.for_missing_reports()]
     if progress.validity is not None:
         steps += finder.for_approved_release()
     return tuple(sorted(steps, key=lambda step: list(PendingAction).index(step.action)))
@@ -110,6 +110,7 @@ class _DutyFinder:
         self.open_steps = list(self._for_open_requests())
         stuck = {step.request for step in self.open_steps if step.action is PendingAction.CANNOT_FINISH}
         self._approvable = [ceremony for ceremony in self._open if ceremony.request.digest not in stuck]
+        self.abandoned_steps = list(self._for_abandoned_work())
 
     # Open requests
 
@@ -146,35 +147,12 @@ class _DutyFinder:
 
     # Requests that ended without a decision
 
-    def for_abandoned_work(self) -> Iterator[NextStep]:
-        """Declaring an emergency also opens its regular request, so nobody is asked to do both."""
-        steps = list(self._continue_abandoned_work())
-        escalations = [step for step in steps if step.action is PendingAction.ESCALATE_AGAIN]
-
-        for step in steps:
-            if step.action is not PendingAction.REPEAT:
-                yield step
-                continue
-
-            covering = (other for other in escalations if self._asks_for_same_files(other, step))
-            declarers = {name for escalation in covering for name in escalation.signers}
-            if others := tuple(name for name in step.signers if name not in declarers):
-                yield replace(step, signers=others)
-
-    def _asks_for_same_files(self, first: NextStep, second: NextStep) -> bool:
-        by_digest = {work.request.digest: work for work in self._abandoned}
-        is_same_build = has_same_files(by_digest[first.request or ""], by_digest[second.request or ""])
-        return is_same_build and first.needs_files == second.needs_files
-
-    def _continue_abandoned_work(self) -> Iterator[NextStep]:
+    def _for_abandoned_work(self) -> Iterator[NextStep]:
         for work in self._abandoned:
             if self._is_continued(work):
                 continue
-            if (
-                work.request.action.releases
-                and self._is_vetoed()
-                and has_same_files(work, self._progress.main)
-            ):
+            repeats_main = work.request.action.releases and has_same_files(work, self._progress.main)
+            if repeats_main and self._is_vetoed():
                 continue
 
             if is_in_time(work, at=self._at):
@@ -259,13 +237,6 @@ class _DutyFinder:
         """Ask for a new request: from the author of the files if possible, and otherwise for a new build."""
         request = work.request
         step = NextStep((), reason, request.digest)
-        rivals = [
-            other for other in self._open if other.request.action.releases and not has_same_files(other, work)
-        ]
-
-        if rivals:
-            step = replace(step, options=("--accept-warnings other-request",))
-
         if authors := self._find_authors(work, action):
             return self._ask(replace(step, signers=authors))
 
@@ -274,13 +245,14 @@ class _DutyFinder:
             return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
 
         # Builds differ, so any open request is as good as the one that someone would now be asked for.
-        if any(rival in self._approvable for rival in rivals):
+        releases = (other for other in self._approvable if other.request.action.releases)
+        if any(not has_same_files(other, work) for other in releases):
             return iter(())
 
         draft = self._draft_for_new_build(work, action)
         result = self._trial.try_each(self._state.policy.persons - work.objectors, draft)
         if result.admitted:
-            options = (*step.options, "--lift") if draft.lifts else step.options
+            options = ("--lift",) if draft.lifts else ()
             return self._ask(replace(step, signers=result.admitted, needs_files=True, options=options))
 
         if starters := self._find_job_starters(work, action, self._state.policy.persons):
@@ -374,11 +346,17 @@ class _DutyFinder:
 
         if self._is_vetoed():
             yield from self._stop_release(self._state.policy.persons)
-        elif all(work.request.action.releases for work in self._list_work_with_duties()):
+        elif not self._is_being_stopped():
             yield from self._approve_again()
             yield from self._attend_holders()
             yield from self._publish()
             yield from self._replace_bundle()
+
+    def _is_being_stopped(self) -> bool:
+        """Return whether people are asked to approve or to repeat a hold or revocation of this version."""
+        if any(not ceremony.request.action.releases for ceremony in self._approvable):
+            return True
+        return any(step.action in _STOP_ACTIONS.values() for step in self.abandoned_steps)
 
     def _is_vetoed(self) -> bool:
         """Return whether the approved files are vetoed, so that nobody may be advised to advance them."""

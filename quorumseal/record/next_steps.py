@@ -2,6 +2,7 @@
 """The types in which ``duties`` says who has to do what."""
 
 from enum import StrEnum
+from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen, Hidden
@@ -36,6 +37,10 @@ class PendingAction(StrEnum):
     REVOKE = "revoke"
     HOLD = "hold"
     """Like ``REVOKE``, this repeats an interrupted stop, or stops a release that verifies despite a veto."""
+
+
+REPEATING_ACTIONS: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
+"""The actions that ``quorumseal request`` takes."""
 
 
 class NextStep(Frozen, kw_only=False):

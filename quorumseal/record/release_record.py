@@ -131,18 +131,8 @@ class ReleaseRecord(Frozen):
         return {request.digest: request for request in self.requests}[digest]
 
     def unfinished_attempts(self, action: Action) -> list[RequestRecord]:
-        """Return each trusted requester's first request for an action that ended early, with no decision."""
-        attempts: dict[str, RequestRecord] = {}
-        for request in self.requests:
-            if request.action is not action or request.is_open:
-                continue
-
-            is_opposed = request.end_reason in (EndReason.REJECTED, EndReason.CANCELED)
-            if request.end_reason is EndReason.COMMITTED:
-                attempts.clear()
-            elif self.as_of < request.deadline and not is_opposed and not request.is_distrusted:
-                attempts.setdefault(request.machine_signer or request.requester, request)
-        return list(attempts.values())
+        """Return the requests for an action that have ended, but that are still unfinished work."""
+        return [request for request in self.requests if request.action is action and request.is_unfinished]
 
     def deliveries_in(self, *states: DeliveryState) -> list[DeliveryRecord]:
         """Return the deliveries that are in any of the given states."""

@@ -14,7 +14,7 @@ from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal.record.key_kinds import KeyKind
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason, requester_keys
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.escalation import find_partner
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
@@ -23,6 +23,7 @@ from quorumseal.rules.deadlines import commit_cutoff, commits_at
 from quorumseal.rules.delivery import predict_emergency
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
 from quorumseal.rules.termination import find_end_reason
+from quorumseal.rules.work import find_abandoned_work, is_in_time
 from quorumseal.statements.image_file_split import digest_text
 from quorumseal.statements.notes import Unreadable, find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
@@ -112,8 +113,8 @@ class RequestRecord(Frozen):
     end_reason: EndReason | None
     is_interrupted: bool
     """Whether the request was ended by a policy change."""
-    is_distrusted: Hidden[bool]
-    """Whether the requester's key is blocked or revoked, so that the request may be a thief's."""
+    is_unfinished: Hidden[bool]
+    """Whether the request has ended, but its work has not. See ``quorumseal.rules.work``."""
     ended_by: tuple[str, ...]
     vetoed_by: Hidden[tuple[str, ...]]
     """The people whose vetoes this request omits. If it was approved, their vetoes came afterward."""
@@ -192,6 +193,9 @@ def record_requests(
             decision.decision for decision in ceremony_state.decisions
         )
     findings = {subject: merge_findings(group, attached) for subject, group in decisions_by_subject.items()}
+    abandoned = find_abandoned_work(ceremonies, state, history)
+    unfinished = {work.request.digest for work in abandoned if is_in_time(work, at=at)}
+
     for ceremony_state in ceremonies:
         request, ceremony = ceremony_state.request, ceremony_state.ceremony
         # If the coordinator is down, a request can have ended without a log entry that says so, and the
@@ -232,7 +236,7 @@ def record_requests(
             veto_deadline=None if end_reason else commits_at(ceremony_state, state),
             end_reason=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
-            is_distrusted=bool(requester_keys(ceremony_state.ceremony) & state.distrusted),
+            is_unfinished=request.digest in unfinished,
             ended_by=_find_who_ended(ceremony_state, tally, end_reason, vetoed_by),
             vetoed_by=vetoed_by,
             overrides=overrides,

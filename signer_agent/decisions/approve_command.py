@@ -39,12 +39,13 @@ specify must be the whole release.
   quorumseal approve
   quorumseal approve widget@1.0 widget.tar.gz
 
-Without a release, this goes through the releases that are waiting for you, most
-urgent first. Each has its own review and confirmation, and canceling skips it.
+Without a release, this goes through the releases that are waiting for you,
+most urgent first. Each has its own review and confirmation, and canceling
+skips it.
 
-If a release is an emergency, one confirmation signs both the emergency approval
-and your regular one. With --yes, the command signs one approval, and approves
-an emergency only if --request names it."""
+If a release is an emergency, one confirmation signs both the emergency
+approval and your regular one. With --yes, the command signs one approval, and
+approves an emergency only if --request names it."""
 
 
 class Options(AgentOptions, ConsentOptions, RequestIdOption):

@@ -18,8 +18,9 @@ from quorumseal.errors import UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
+from quorumseal.record.next_steps import REPEATING_ACTIONS, PendingAction
 from quorumseal.record.severity import Severity
-from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.escalation import can_escalate, escalates
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
@@ -131,12 +132,30 @@ def visible_groups(
         if first.request.action is Action.RELEASE and first.deadline <= now():
             reason = f"The request for {release} has expired, but the coordinator has not logged that yet"
             raise UserFacingError("request.open_exists", reason, "Try again in a moment.")
-    competes = OTHER_REQUEST in ApprovalOptions.of(options).accepted_warnings
-    groups = (
-        [own for own in group if not competes or own.request.signer == context.name]
-        for group in context.open_groups(release)
-    )
-    return [*filter(None, groups)]
+
+    groups = context.open_groups(release)
+    if OTHER_REQUEST in ApprovalOptions.of(options).accepted_warnings:
+        groups = [_signed_by(context.name, group) for group in groups]
+    elif groups and not options.has_files and (files := _find_files_to_repeat(context, release)):
+        # A rival must not keep an author from repeating their work. The review warns about the rival.
+        groups = [
+            group if set(group[0].request.artifacts) == files else _signed_by(context.name, group)
+            for group in groups
+        ]
+    return [group for group in groups if group]
+
+
+def _signed_by(name: str, group: Sequence[CeremonyState]) -> list[CeremonyState]:
+    return [ceremony for ceremony in group if ceremony.request.signer == name]
+
+
+def _find_files_to_repeat(context: CommandContext, release: ReleaseId) -> set[Subject]:
+    """Return the files that the signer is asked to request again without listing them, if there are any."""
+    for step in context.record(release).next_steps:
+        is_repetition = step.action in (*REPEATING_ACTIONS, PendingAction.ESCALATE_AGAIN)
+        if is_repetition and context.name in step.signers and not step.needs_files:
+            return set(load_ceremony(context.agent.history, step.request or "").request.artifacts)
+    return set()
 
 
 def choose_replaced(

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
-from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.next_steps import REPEATING_ACTIONS
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.duties import Duty, duties_of, read_unfinished
 from signer_agent.releases.duty_queue import build_queue, run_queue
@@ -20,7 +20,6 @@ from signer_agent.releases.release_argument import ReleaseId, add_release_argume
 from signer_agent.requests.release_request import ReleaseRequestOptions, add_release_options, request_release
 from signer_agent.requests.reuse import choose_reused_request
 from signer_agent.requests.submission import add_request_options
-from signer_agent.review.log_findings import OTHER_REQUEST
 
 ABOUT: Final = """\
 Request approval for a release, and upload its files to the coordinator. If the
@@ -43,7 +42,6 @@ _EVERY_MODE: Final = {"typed", "home", "no_approve", "no_upload"}
 """The options that every mode accepts. They are harmless if a mode never approves or uploads."""
 _QUEUE: Final = {"deadline", "role", "check", "accept_warnings", "source", "out"}
 _JOB: Final = {"as_job", "print_audience", "release", "files", "image", "evidence", "ticket", "json", "yes"}
-_REPEATING: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
 
 
 class Options(ReleaseRequestOptions):
@@ -92,7 +90,7 @@ def _repeat_unfinished(options: Options) -> int:
     with open_context(options) as context:
         duties = duties_of(context.name, read_unfinished(context.agent))
         queue = build_queue(
-            duty for duty in duties if duty.step.action in _REPEATING and not duty.step.needs_files
+            duty for duty in duties if duty.step.action in REPEATING_ACTIONS and not duty.step.needs_files
         )
         if not queue:
             reason = "You have no request to repeat"
@@ -112,8 +110,6 @@ def _repeat(context: CommandContext, release: ReleaseId, duty: Duty, options: Op
 
     named = copy(options)
     named.release = release
-    if f"--accept-warnings {OTHER_REQUEST}" in duty.step.options:
-        named.accept_warnings = [*options.accept_warnings, OTHER_REQUEST]
     return request_release(context, named)
 
 

@@ -12,7 +12,7 @@ from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
 from quorumseal.messages.duties import explain_duty
 from quorumseal.policy.proposal_review import blocked_signers_of
-from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.next_steps import REPEATING_ACTIONS, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import newest_releases
@@ -43,7 +43,6 @@ the list comes from your local copy of the log."""
 _DEFAULT_LIMIT: Final = 15
 _MAX_SHOWN_DUTIES: Final = 5
 _DECISIONS: Final = (PendingAction.DECIDE, PendingAction.VETO)
-_REPETITIONS: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
 _QUEUE_LABELS: Final = {
     "approve": "To review and approve {count} releases, one at a time:",
     "request": "To request {count} releases again, one at a time:",
@@ -245,7 +244,7 @@ def _find_queue(duty: Duty) -> str | None:
     is_only_regular_request = request.action is Action.RELEASE and not selector_text(record, request)
     if step.action is PendingAction.DECIDE and is_only_regular_request:
         return "approve"
-    if step.action in _REPETITIONS and not step.needs_files:
+    if step.action in REPEATING_ACTIONS and not step.needs_files:
         return "request"
     return None
 

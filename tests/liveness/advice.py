@@ -8,9 +8,9 @@ from quorumseal.errors import ExitCode
 from quorumseal.kernel.policy import Action
 from quorumseal.record.next_steps import PendingAction
 from tests.harness.agents import code_of
+from tests.harness.liveness_org import PHONE_USER, Organization
 from tests.liveness.laptops import Laptops
 from tests.liveness.oracle import Goal, Need, Oracle
-from tests.liveness.organization import PHONE_USER, Organization
 
 _MAX_ROUNDS: Final = 20
 _SUCCESSES: Final = (ExitCode.DONE, ExitCode.WAITING, ExitCode.PROVISIONAL)
@@ -57,7 +57,6 @@ class Team:
         """Check the duties whose absence the end result would hide, because a rival can finish first."""
         for wish in self._oracle.repeatable(Action.RELEASE):
             commands = self._commands_for(wish.signer, wish.version, PendingAction.REPEAT)
-            commands += self._commands_for(wish.signer, wish.version, PendingAction.ESCALATE_AGAIN)
             keeps_files = any("FILE" not in command for command in commands)
             assert keeps_files, f"Forgotten request: {wish.signer}'s release of {wish.version}."
 

@@ -13,11 +13,11 @@ from quorumseal.replay import ceremony_state, index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_store import LogHistory
 from tests.harness.documents import DAY
+from tests.harness.liveness_org import ADMINISTRATORS, VERSIONS, Organization
 from tests.liveness.advice import Team
 from tests.liveness.history import History
 from tests.liveness.laptops import Laptops, open_laptops
 from tests.liveness.oracle import Goal, Need
-from tests.liveness.organization import ADMINISTRATORS, VERSIONS, Organization
 
 _REQUESTS: Final = ("request {}", "request {} FILE --accept-warnings other-request", "approve {}")
 _ATTEMPTS: Final = {

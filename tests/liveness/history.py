@@ -13,8 +13,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.statements.notes import DeliveryOutcome
 from tests.harness.documents import HOUR, MINUTE, names, need, revoked_keys
 from tests.harness.keys import key
-from tests.liveness.oracle import Oracle
-from tests.liveness.organization import (
+from tests.harness.liveness_org import (
     ADMINISTRATORS,
     BUILDS,
     PHONE_USER,
@@ -23,6 +22,7 @@ from tests.liveness.organization import (
     Organization,
     files_of,
 )
+from tests.liveness.oracle import Oracle
 
 _Item = TypeVar("_Item")
 _LENGTH: Final = 18

@@ -25,8 +25,8 @@ from signer_agent.inspection.inspector_runner import InspectionResult
 from tests.harness.agents import write_key
 from tests.harness.cli_org import PublishingTransport
 from tests.harness.documents import ARTIFACT
+from tests.harness.liveness_org import BUILDS, VERSIONS, Organization, content_of
 from tests.harness.process_org import CommandResult
-from tests.liveness.organization import BUILDS, VERSIONS, Organization, content_of
 
 _CLOCK_READERS: Final = (
     "quorumseal.verification.verify",

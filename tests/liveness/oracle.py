@@ -17,7 +17,7 @@ from quorumseal.rules.release_validity import Validity
 from quorumseal.statements.notes import Report, RequestNotes, request_notes, require_readable
 from tests.harness.agents import code_of
 from tests.harness.documents import DAY
-from tests.liveness.organization import VERSIONS, Organization
+from tests.harness.liveness_org import VERSIONS, Organization
 
 _FOLLOW_UP_TIME: Final = 7 * DAY
 _ACHIEVED_BY: Final = {

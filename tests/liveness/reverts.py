@@ -64,7 +64,7 @@ REVERTS: Final = {
         failure="Unwanted work",
     ),
     "work outlasts its deadline": Revert(
-        PlantedBug(_DutyFinder._continue_abandoned_work, "is_in_time(work, at=self._at)", "True"),
+        PlantedBug(_DutyFinder._for_abandoned_work, "is_in_time(work, at=self._at)", "True"),
         seed=13,
         failure="Unwanted work",
     ),

@@ -9,9 +9,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.messages.work_forecast import effect_text, is_routine
 from quorumseal.policy.work_forecast import forecast_work
 from quorumseal.rules.release_validity import Validity
+from tests.harness.liveness_org import Organization, files_of
 from tests.harness.publishers import PYPI
 from tests.liveness.laptops import Laptops, open_laptops
-from tests.liveness.organization import Organization, files_of
 from tests.policy.harness import context_of
 
 FETCH = "quorumseal fetch widget@1.0"

@@ -109,7 +109,7 @@ def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
     org.change()
     org.submit_request("dan", artifacts=OTHER_FILES)
 
-    assert duties(org) == ["repeat rita --accept-warnings other-request", "decide alice bob carol"]
+    assert duties(org) == ["repeat rita", "decide alice bob carol"]
 
 
 def test_an_author_who_replaces_the_files_is_not_told_to_repeat_the_old_ones(org: InMemoryOrg) -> None:
@@ -232,12 +232,11 @@ def test_a_hold_cannot_finish_without_its_rule(org: InMemoryOrg) -> None:
 # Emergencies
 
 
-def test_nobody_is_asked_for_a_request_that_their_emergency_opens_too(org: InMemoryOrg) -> None:
-    org.escalate(org.submit_request(), "rita")
-    org.submit_request("bob", artifacts=OTHER_FILES)
+def test_a_thiefs_emergency_does_not_replace_the_authors_regular_duty(org: InMemoryOrg) -> None:
+    org.escalate(org.submit_request(), "dan")
     org.change()
 
-    assert duties(org) == ["repeat bob", "escalate-again rita"]
+    assert "repeat rita" in duties(org)
 
 
 def test_unfinished_attempts_omit_finished_canceled_stolen_and_expired_requests(org: InMemoryOrg) -> None:
@@ -248,9 +247,8 @@ def test_unfinished_attempts_omit_finished_canceled_stolen_and_expired_requests(
     org.submit_request("dan", "hold")
     first = org.submit_request("carol", "hold")
     org.change()
-    org.submit_request("carol", "hold")
-    org.change()
     org.block("dan", "alice bob")
+    remove_member(org, "dan")
 
     (attempt,) = org.record().unfinished_attempts(first.action)
     assert attempt.digest == first.digest
@@ -519,3 +517,11 @@ def test_an_unreadable_twin_does_not_displace_an_open_stop(org: InMemoryOrg) -> 
     org.submit_request("rita", "revoke")
 
     assert duties(org) == [f"decide {APPROVERS}"]
+
+
+def test_an_aborted_stop_that_nobody_can_repeat_hides_no_ratification(org: InMemoryOrg) -> None:
+    reported_emergency(org)
+
+    org.force("abort", {"ending": "void"}, org.force_request("dan", "hold", artifacts=OTHER_FILES))
+
+    assert "ratify rita" in duties(org)

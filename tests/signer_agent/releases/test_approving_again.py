@@ -8,7 +8,6 @@ from quorumseal.replay.log_state import LogState
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, names, signer
 from tests.harness.keys import key
-from tests.policy.test_work_forecast import revoking_dan
 from tests.signer_agent.releases.harness import revoke_dan
 
 pytestmark = pytest.mark.slow
@@ -128,8 +127,9 @@ def test_canceling_a_repeat_for_a_missing_signature_is_not_too_late(
 
 
 def test_an_emergency_that_depended_on_a_revoked_key_is_no_formality(people: CliOrg) -> None:
+    head = people.org.state.witness_state.head
     people.org.release(action="break-glass", by="bob dan")
-    people.org.change(**revoking_dan())
+    revoke_dan(people.org, head)
     people.run("rita", "request widget@1.0 --yes")
 
     assert NEVER_APPROVED in people.refused("alice", "approve widget@1.0 --yes").text
