@@ -6,6 +6,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.channels.notification import Notification, everybody, members
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
 from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.messages.status_size import find_size_warning
@@ -16,6 +17,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.rules.work import list_interrupted_work
 from quorumseal.statements.policy_settings import has_readable_settings, unblocks_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.holder_text import ACCEPTANCE_ADVICE
@@ -100,6 +102,41 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
             command="quorumseal policy show",
         )
         yield from _invite_holders(old, state, newest.entry.at)
+        yield from _draw_orphaned_stops(old, state, history, newest.entry.at)
+
+
+def _draw_orphaned_stops(
+    old: Policy, state: LogState, history: LogHistory, at: datetime
+) -> Iterator[Notification]:
+    """Announce the stops that ended with their requester's removal. Nobody owes them, but they may matter."""
+    if not old.persons - state.policy.persons:
+        return
+
+    with_old_members = replace(state, witness_state=replace(state.witness_state, policy=old))
+    lines = []
+    releases = []
+    for work in list_interrupted_work(with_old_members, history, at=at):
+        request = work.request
+        if not request.action.releases and request.signer in old.persons - state.policy.persons:
+            lines.append(
+                f"{request.signer} had asked to {request.action} {request.product} {request.version}."
+            )
+            releases.append(work.release)
+
+    if releases:
+        yield Notification(
+            kind="stop-ended",
+            about=state.policy.digest,
+            at=at,
+            to=everybody(state),
+            subject=f"A departure ended the request to stop {names_text(dict.fromkeys(releases))}",
+            paragraphs=(
+                "\n".join(lines),
+                "Such a request ends when its requester leaves, and no longer pauses the delivery.",
+                "If its reason still applies, make the same request yourself. To read the reason:",
+            ),
+            command=f"quorumseal show {releases[0]}",
+        )
 
 
 def _invite_holders(old: Policy, state: LogState, at: datetime) -> Iterator[Notification]:

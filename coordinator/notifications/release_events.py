@@ -52,6 +52,7 @@ MIN_APPROVED_TIME: Final = timedelta(seconds=10)
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
 MAX_WAIT_FOR_SIGNATURES: Final = timedelta(days=30)
 """Limits how long a release is watched, because the holders may never sign it."""
+_STATUS_ADVICE: Final = "To inform your users, publish the updated status.json."
 _UNSETTLED: Final = (
     DeliveryState.PENDING,
     DeliveryState.DELIVERING,
@@ -122,7 +123,11 @@ class ReleaseEvents:
             yield from self._draw_witnesses()
         elif verdict.state is ReleaseState.LAPSED:
             end = min(verdict.until or record.as_of, record.as_of)
-            yield self._status_notice("lapsed", f"Do not use {self._name}: {lapse_text(record)}", at=end)
+            # Verifiers notice an expiry by themselves, but learn of a new policy only from the status file.
+            advice = () if end == verdict.until else (_STATUS_ADVICE,)
+            yield self._status_notice(
+                "lapsed", f"Do not use {self._name}: {lapse_text(record)}", *advice, at=end
+            )
         elif verdict.validity is Validity.UNWITNESSED:
             subject = f"Not witnessed in time: {self._name}"
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
@@ -175,7 +180,7 @@ class ReleaseEvents:
     def _stopped_notice(self) -> Notification:
         verdict, since = self._record.verdict, self._find_stop_time()
         stale = stale_signatures_text(self._record, self._state.policy)
-        advice = ["To inform your users, publish the updated status.json.", *filter(None, [stale])]
+        advice = [_STATUS_ADVICE, *filter(None, [stale])]
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.

@@ -150,7 +150,7 @@ def purpose_text(step: NextStep, record: ReleaseRecord, *, names_release: bool =
     if not step.needs_files:
         return purpose
     is_new_build = step.action in (PendingAction.REPEAT, PendingAction.ESCALATE_AGAIN)
-    return f"{purpose} with {'a new build' if is_new_build else 'trusted copies of the files'}"
+    return f"{purpose} with {'a new build' if is_new_build else 'trusted copies of the released files'}"
 
 
 def command_text(step: NextStep, record: ReleaseRecord) -> str:

@@ -174,7 +174,8 @@ def choose_replaced(
         next_step, command = "If that request is wrong, cancel it first:", context.command(cancel)
         if not is_own and not has_veto(context.agent, request.action, request.product):
             next_step = (
-                f"Ask {request.on_behalf_of or request.signer} to cancel it. To compete with it instead:"
+                f"One request is enough. If that one is wrong, ask {request.on_behalf_of or request.signer} "
+                "to cancel it. To compete with it instead:"
             )
             command = context.repeat_command(f"--accept-warnings {OTHER_REQUEST}")
         raise UserFacingError("request.open_exists", reason, next_step, command=command)

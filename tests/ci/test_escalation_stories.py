@@ -376,7 +376,10 @@ def test_an_emergency_can_be_ratified_although_an_earlier_one_was_vetoed(team: E
     team.org.wait(MINUTE)
     team.org.cosign_checkpoint("pub")
     team.org.force("abort", {"ending": "expired"}, regular)
-    assert "trusted copies of the files: quorumseal request widget@1.0 FILE" in team.run("alice", "list").text
+    assert (
+        "trusted copies of the released files: quorumseal request widget@1.0 FILE"
+        in team.run("alice", "list").text
+    )
     team.run("alice", "request widget@1.0 --no-approve", "yes")
     assert team.summary()[-1] == "release open"
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that people who do only what ``quorumseal list`` tells them finish all work (ADR 65).
 
-1. ``history`` plays random events on an ``organization``, which leaves work unfinished.
+1. ``history`` plays random events on an organization, which leaves work unfinished.
 2. In ``advice``, people follow their duties, by running the real commands on their ``laptops``.
 3. ``oracle`` says what must be finished by then. It does not use the product's definition of work or duties.
 4. ``explorer`` compares the two, and has everybody try whatever supposedly cannot be finished.

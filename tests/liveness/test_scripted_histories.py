@@ -9,10 +9,14 @@ from quorumseal.kernel.statements import Request
 from quorumseal.messages.work_forecast import effect_text, is_routine
 from quorumseal.policy.work_forecast import forecast_work
 from quorumseal.rules.release_validity import Validity
+from tests.coordinator.notifications.harness import Notifier
+from tests.harness.documents import MINUTE
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.liveness_org import Organization, files_of
 from tests.harness.publishers import PYPI
 from tests.liveness.laptops import Laptops, open_laptops
 from tests.policy.harness import context_of
+from tests.rules.staff_changes import remove_member
 
 FETCH = "quorumseal fetch widget@1.0"
 
@@ -112,3 +116,29 @@ def test_those_who_repeat_or_support_interrupted_work_see_its_original_reason(
         screen = laptops.run(name, command).text
 
         assert "unfinished request by frank │ Logins fail." in screen
+
+
+def test_everyone_hears_that_a_departure_has_ended_a_revocation() -> None:
+    org = InMemoryOrg()
+    notifier = Notifier(org)
+    org.release()
+    org.submit_request("dan", "revoke")
+    org.change()
+    notifier.dispatch(MINUTE)
+
+    remove_member(org, "dan")
+    notifier.dispatch(MINUTE)
+
+    assert notifier.message("bob", "stop-ended").command == "quorumseal show widget@1.0"
+
+
+def test_people_are_told_to_inform_their_users_when_a_departure_ends_an_emergency_release() -> None:
+    org = InMemoryOrg()
+    notifier = Notifier(org)
+    org.release(action="break-glass", by="alice dan")
+    notifier.dispatch(MINUTE)
+
+    remove_member(org, "dan")
+    notifier.dispatch(MINUTE)
+
+    assert "status.json" in notifier.message("bob", "lapsed").notification.paragraphs[0]

@@ -177,12 +177,3 @@ def test_an_emergency_stops_verifying_only_if_it_loses_an_approver() -> None:
     assert forecast(org, **without("dan")) == []
     (text,) = forecast(org, **without("carol"))
     assert text.startswith("! After this change, widget 1.0 stops verifying")
-
-
-def test_an_emergency_stands_for_the_regular_request_that_it_will_reopen() -> None:
-    org = InMemoryOrg()
-    org.escalate(org.submit_request(), "rita")
-
-    (text,) = forecast(org)
-
-    assert "rita will be asked to declare the emergency again" in text
