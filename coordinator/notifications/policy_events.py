@@ -12,6 +12,7 @@ from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.messages.status_size import find_size_warning
 from quorumseal.policy.threshold_keys import find_keys_to_accept
 from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import requester_keys
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
@@ -109,7 +110,8 @@ def _draw_orphaned_stops(
     old: Policy, state: LogState, history: LogHistory, at: datetime
 ) -> Iterator[Notification]:
     """Announce the stops that ended with their requester's removal. Nobody owes them, but they may matter."""
-    if not old.persons - state.policy.persons:
+    departed = old.persons - state.policy.persons
+    if not departed:
         return
 
     with_old_members = replace(state, witness_state=replace(state.witness_state, policy=old))
@@ -117,7 +119,8 @@ def _draw_orphaned_stops(
     releases = []
     for work in list_interrupted_work(with_old_members, history, at=at):
         request = work.request
-        if not request.action.releases and request.signer in old.persons - state.policy.persons:
+        may_be_stolen = bool(requester_keys(work.ceremony) & state.distrusted)
+        if request.requesters & departed and not request.action.releases and not may_be_stolen:
             lines.append(
                 f"{request.signer} had asked to {request.action} {request.product} {request.version}."
             )

@@ -14,6 +14,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
+from quorumseal.record.next_steps import PendingAction
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.escalation import escalates
@@ -114,7 +115,8 @@ def run(options: Options) -> int:
 
 def _break_glass(context: CommandContext, options: Options) -> int | None:
     """Return the exit code, or None if a colleague requested the same files during the prompt."""
-    agent, groups = context.agent, visible_groups(context, options.release, options)
+    agent = context.agent
+    groups = visible_groups(context, options.release, options, duties=[PendingAction.ESCALATE_AGAIN])
     if options.request is not None:
         (named,) = context.choose_group(options.release, options.request)
         context.check_open(named)

@@ -14,7 +14,7 @@ from functools import partial
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.cli.options import read_name
-from quorumseal.errors import UserFacingError, require
+from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
@@ -23,6 +23,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.escalation import can_escalate, escalates
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
+from quorumseal.rules.repetition import choose_repeated, has_same_files
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.notes import find_ticket
 from quorumseal.terminal.screen import progress_meter
@@ -87,7 +88,8 @@ def request_release(
     If the user gives only the version, this joins its open request, or repeats the signer's earlier one.
     """
     release = options.release or parse_release("")
-    agent, groups = context.agent, visible_groups(context, release, options)
+    agent = context.agent
+    groups = visible_groups(context, release, options, duties=REPEATING_ACTIONS)
     regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
     has_details = options.evidence or options.ticket or options.deadline
     if regular and not (options.has_files or has_details or options.waive or lift or person):
@@ -122,11 +124,16 @@ def _join(context: CommandContext, ceremony: CeremonyState, options: ReleaseRequ
 
 
 def visible_groups(
-    context: CommandContext, release: ReleaseId, options: ReleaseRequestOptions
+    context: CommandContext,
+    release: ReleaseId,
+    options: ReleaseRequestOptions,
+    *,
+    duties: Sequence[PendingAction],
 ) -> list[list[CeremonyState]]:
     """Return the open requests that a new request must join or replace.
 
     A signer can choose to compete with other people's requests, so that nobody can squat on a version.
+    So does an author who repeats their own files for one of the calling command's ``duties``.
     """
     for first, *_ in context.open_groups(release):
         if first.request.action is Action.RELEASE and first.deadline <= now():
@@ -136,7 +143,7 @@ def visible_groups(
     groups = context.open_groups(release)
     if OTHER_REQUEST in ApprovalOptions.of(options).accepted_warnings:
         groups = [_signed_by(context.name, group) for group in groups]
-    elif groups and not options.has_files and (files := _find_files_to_repeat(context, release)):
+    elif groups and not options.has_files and (files := _find_files_to_repeat(context, release, duties)):
         # A rival must not keep an author from repeating their work. The review warns about the rival.
         groups = [
             group if set(group[0].request.artifacts) == files else _signed_by(context.name, group)
@@ -149,12 +156,21 @@ def _signed_by(name: str, group: Sequence[CeremonyState]) -> list[CeremonyState]
     return [ceremony for ceremony in group if ceremony.request.signer == name]
 
 
-def _find_files_to_repeat(context: CommandContext, release: ReleaseId) -> set[Subject]:
-    """Return the files that the signer is asked to request again without listing them, if there are any."""
+def _find_files_to_repeat(
+    context: CommandContext, release: ReleaseId, duties: Sequence[PendingAction]
+) -> set[Subject]:
+    """Return the signer's own files if the signer is asked to request them again, or else an empty set."""
+    try:
+        authored = choose_repeated(
+            context.name, context.ceremonies(release), context.agent.state, context.agent.history
+        )
+    except QuorumsealError:
+        return set()
+
     for step in context.record(release).next_steps:
-        is_repetition = step.action in (*REPEATING_ACTIONS, PendingAction.ESCALATE_AGAIN)
-        if is_repetition and context.name in step.signers and not step.needs_files:
-            return set(load_ceremony(context.agent.history, step.request or "").request.artifacts)
+        is_asked = step.action in duties and context.name in step.signers and not step.needs_files
+        if is_asked and has_same_files(authored, load_ceremony(context.agent.history, step.request or "")):
+            return set(authored.request.artifacts)
     return set()
 
 

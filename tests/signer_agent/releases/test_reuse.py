@@ -160,3 +160,13 @@ def test_the_advised_command_repeats_a_request_although_a_rival_is_open(
     repeated = people.ceremony_states()[-1].request
     assert repeated.action == action
     assert repeated.artifacts == (subject(),)
+
+
+def test_a_new_emergency_takes_the_open_fix_and_not_the_declarers_aborted_build(people: CliOrg) -> None:
+    stale = people.org.submit_request("rita", artifacts=(subject(ARTIFACT, b"stale"),))
+    people.org.force("abort", {"ending": "void"}, stale)
+    people.org.submit_request("bob")
+
+    people.run("rita", "break-glass widget@1.0 --reason Outage.", "yes")
+
+    assert people.ceremony_states()[-1].request.artifacts == (subject(),)
