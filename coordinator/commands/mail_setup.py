@@ -115,5 +115,5 @@ def _channel_settings(options: MailOptions, user: str, server: str) -> dict[str,
 def describe_mail(options: MailOptions) -> str:
     """Return the sentence that says who will get email."""
     if not options.email:
-        return "Nobody will be notified of requests until you set up notifications (see --email)."
+        return "Nobody will be notified of requests until you set up a mail server (see --email)."
     return f"The coordinator will send email to {names_text(sorted(dict(options.email)))}."
