@@ -102,9 +102,12 @@ def _since_last_end(ceremonies: Sequence[CeremonyState]) -> Sequence[CeremonySta
 
     A commit or abort uses up the tokens of all earlier requests for the version. An
     emergency counts only if somebody objected to it, because its regular request still has to ratify it.
+    A hold or revocation never counts, because verifiers enforce it whichever request is approved.
     """
 
     def is_end(ceremony: CeremonyState) -> bool:
+        if not ceremony.request.action.releases:
+            return False
         if ceremony.request.action is Action.BREAK_GLASS:
             return bool(ceremony.objectors)
         return bool(ceremony.ending) and not ceremony.is_interrupted

@@ -101,6 +101,14 @@ def test_a_cancellation_of_another_request_for_the_version_uses_up_the_token(org
     assert predecessors(org, resumed) == []
 
 
+def test_the_end_of_a_hold_does_not_use_up_the_token(org: InMemoryOrg) -> None:
+    first = interrupt_job(org)
+    resumed = org.resume(first)
+    org.cancel(org.force_request("bob", "hold"), "bob")
+
+    assert predecessors(org, resumed) == [first]
+
+
 def test_a_coordinator_cannot_use_one_token_for_two_copies_of_a_request(org: InMemoryOrg) -> None:
     first = org.resume(interrupt_job(org))
     second = org.force_request("ci", on_behalf_of="rita", expires=first.expires, notes=first.notes)
