@@ -171,18 +171,25 @@ class Oracle:
         validity = org.validity(version)
         if release is None or validity is Validity.REVOKED:
             return
-        if org.is_held(version) or self.is_being_stopped(version):
+        if org.is_held(version):
             return
 
         if release.request.digest in self._vetoed:
             if validity in (Validity.GOOD, Validity.PROVISIONAL, Validity.AWAITS_WITNESS):
                 yield Need.STOP
+        elif self._awaits_possible_stop(version):
+            return
         elif release.request.action is Action.BREAK_GLASS:
             yield from self._needs_of_emergency(release.request)
         elif validity is Validity.GOOD:
             yield from self._needs_of_valid_release(version)
         else:
             yield Need.VALIDITY
+
+    def _awaits_possible_stop(self, version: str) -> bool:
+        """A stop whose rule the administrators have removed still pauses deliveries, but nothing else."""
+        stops = (wish for wish in self._open_wishes() if not wish.action.releases)
+        return any(stop.version == version and stop.action in self._org.rules for stop in stops)
 
     def _needs_of_emergency(self, emergency: Request) -> Iterator[Need]:
         if self._is_called_off(emergency) or not self._is_recent_emergency(emergency):
