@@ -65,17 +65,27 @@ def run(options: Options) -> int:
     reason = attach_text(options.reason)
 
     with open_context(options, needs_coordinator=False) as context:
-        unlogged = _find_unlogged_requests(context, options)
+        unlogged = _find_unlogged_requests(context, options.release)
         if not unlogged:
             result, entries = _cancel_logged(context, options, reason)
             return context.finish(options.release, result, objections=entries)
 
         # Withholding one request must neither shield another one, nor let this command report a success.
-        _save_cancellations(context, options, unlogged, reason)
-        if options.request is None and _has_own_open_request(context, options.release):
+        context.agent.warn(
+            f"One of your requests for {options.release} is not in the log, and can still be approved. "
+            "Tell your colleagues directly."
+        )
+        selected = [request for request in unlogged if _is_selected(request, options)]
+        _save_cancellations(context, options, selected, reason)
+
+        if options.request is None:
+            means_logged_request = _has_own_open_request(context, options.release)
+        else:
+            means_logged_request = not selected
+        if means_logged_request:
             result, _ = _cancel_logged(context, options, reason)
             context.screen.line(result)
-        raise _unlogged_error(context, unlogged[0])
+        raise _unlogged_error(context, unlogged)
 
 
 def _cancel_logged(
@@ -98,18 +108,22 @@ def _has_own_open_request(context: CommandContext, release: ReleaseId) -> bool:
     return any(context.name in ceremony.request.requesters for ceremony in still_open)
 
 
-def _find_unlogged_requests(context: CommandContext, options: Options) -> list[Request]:
+def _find_unlogged_requests(context: CommandContext, release: ReleaseId) -> list[Request]:
     """Return the signer's requests for this version that the log lacks."""
     agent = context.agent
-    requests = []
-    for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
-        is_selected = request.digest.startswith(f"sha256:{options.request or ''}")
-        if is_selected and ReleaseId.of(request) == options.release:
-            requests.append(request)
+    unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
+    return [request for request in unlogged if ReleaseId.of(request) == release]
 
-    if options.yes and options.request is None:  # A script has to name a hold or a revocation.
-        return [request for request in requests if request.action.releases]
-    return requests
+
+def _is_selected(request: Request, options: Options) -> bool:
+    if options.request is not None:
+        return request.digest.startswith(f"sha256:{options.request}")
+    return request.action.releases or not options.yes  # A script has to name a hold or a revocation.
+
+
+def _has_saved_cancellation(context: CommandContext, request: Request) -> bool:
+    unsent = (item.statement for item in context.agent.outbox.unlogged())
+    return any(isinstance(saved, Rejection) and saved.request == request.digest for saved in unsent)
 
 
 def _save_cancellations(
@@ -117,11 +131,8 @@ def _save_cancellations(
 ) -> None:
     """Sign the missing cancellations, which the outbox sends as soon as their requests are in the log."""
     agent = context.agent
-    unsent = (item.statement for item in agent.outbox.unlogged())
-    canceled = {statement.request for statement in unsent if isinstance(statement, Rejection)}
-
     for request in requests:
-        if request.digest in canceled:
+        if _has_saved_cancellation(context, request):
             continue
 
         context.screen.line(f"Cancel your request for {describe_request(request)}, which is not in the log?")
@@ -130,15 +141,22 @@ def _save_cancellations(
         agent.outbox.add(cancellation, [reason] if reason else [], about=request)
 
 
-def _unlogged_error(context: CommandContext, request: Request) -> UserFacingError:
-    error = UserFacingError(
+def _unlogged_error(context: CommandContext, unlogged: list[Request]) -> UserFacingError:
+    for request in unlogged:
+        if not _has_saved_cancellation(context, request):
+            return UserFacingError(
+                "log.withheld",
+                f"You also signed a request for {describe_request(request)} that is not in the log",
+                "To cancel it, run:",
+                command=context.command(f"cancel {ReleaseId.of(request).argument} {request_option(request)}"),
+            )
+
+    return UserFacingError(
         "log.withheld",
-        f"Your cancellation of {describe_request(request)} is saved, but its request is not in the log",
+        f"Your cancellation of {describe_request(unlogged[0])} is saved, but its request is not in the log",
         "Your agent sends it as soon as it can be logged. To check, run:",
         command=context.command("list"),
     )
-    error.warnings = ("That request can still be approved. Tell your colleagues directly.",)
-    return error
 
 
 def _find_meant_requests(context: CommandContext, options: Options) -> list[CeremonyState]:

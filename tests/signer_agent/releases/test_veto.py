@@ -338,6 +338,21 @@ def test_a_pretended_refusal_and_a_decoy_do_not_deflect_a_cancellation(people: C
     assert not people.org.state.open_ceremonies
 
 
+def test_naming_a_decoy_does_not_hide_a_withheld_request(people: CliOrg) -> None:
+    def log_only_cancellations(envelope: Envelope) -> None:
+        if b'"cancels"' in envelope.payload:
+            people.link.take_now(envelope)
+
+    people.link.take = log_only_cancellations
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+    decoy = people.org.submit_request("ci", on_behalf_of="rita", artifacts=OTHER_FILES)
+
+    result = people.run("rita", f"cancel widget@1.0 --request {decoy.digest[7:19]} --yes", exit_code=3)
+
+    assert "can still be approved" in result.text
+    assert "You also signed a request" in result.text
+
+
 def test_a_withheld_revocation_can_be_canceled(people: CliOrg) -> None:
     people.org.release()
     people.link.take = lambda _: None
