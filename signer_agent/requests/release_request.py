@@ -169,7 +169,11 @@ def _find_files_to_repeat(
 
     for step in context.record(release).next_steps:
         is_asked = step.action in duties and context.name in step.signers and not step.needs_files
-        if is_asked and has_same_files(authored, load_ceremony(context.agent.history, step.request or "")):
+        if not is_asked:
+            continue
+
+        work = load_ceremony(context.agent.history, step.request or "")
+        if work.request.signer == context.name and has_same_files(authored, work):
             return set(authored.request.artifacts)
     return set()
 

@@ -170,3 +170,15 @@ def test_a_new_emergency_takes_the_open_fix_and_not_the_declarers_aborted_build(
     people.run("rita", "break-glass widget@1.0 --reason Outage.", "yes")
 
     assert people.ceremony_states()[-1].request.artifacts == (subject(),)
+
+
+def test_a_forged_emergency_for_an_aborted_build_does_not_set_the_open_fix_aside(people: CliOrg) -> None:
+    stale = people.org.submit_request("rita", artifacts=(subject(ARTIFACT, b"stale"),))
+    people.org.force("abort", {"ending": "void"}, stale)
+    forged = people.org.force_request("ci", "break-glass", on_behalf_of="rita", artifacts=stale.artifacts)
+    people.org.force("abort", {"ending": "void"}, forged)
+    people.org.submit_request("bob")
+
+    people.run("rita", "break-glass widget@1.0 --reason Outage.", "yes")
+
+    assert people.ceremony_states()[-1].request.artifacts == (subject(),)
