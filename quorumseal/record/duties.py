@@ -32,7 +32,12 @@ from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
 from quorumseal.rules.delivery import Delivery, DeliveryState
 from quorumseal.rules.pending_approvers import who_could_veto
-from quorumseal.rules.release_validity import Validity, applicable_revocations, validity_of
+from quorumseal.rules.release_validity import (
+    Validity,
+    applicable_revocations,
+    is_published_bundle_void,
+    validity_of,
+)
 from quorumseal.rules.repetition import choose_repeated, has_same_files
 from quorumseal.rules.trial_run import TrialRun
 from quorumseal.rules.version_conflicts import is_outdated_for_release_key
@@ -411,16 +416,24 @@ class _DutyFinder:
         main = self._progress.main
         validity = self._progress.validity
         is_unratified = main.request.action is Action.BREAK_GLASS and validity is not Validity.REVOKED
-        needs_approval = is_unratified or validity in _FIXED_BY_NEW_APPROVAL or self._cannot_be_signed()
+        needs_approval = is_unratified or self._lacks_valid_bundle() or self._cannot_be_signed()
         if not needs_approval or self._is_requested_again() or self._is_refused_again():
             return iter(())
 
         steps = self._request(main, self._find_reason_to_request(main))
+        if validity is Validity.GOOD and self._lacks_valid_bundle():
+            return (replace(step, is_bundle_void=True) for step in steps)
+
         is_retired = validity is Validity.UNLISTED or self._is_long_expired(main)
         is_called_off = is_delivery_called_off(
             main.request, self._history, self._state.policy, self._state.distrusted
         )
         return _as_optional(steps) if is_retired or is_called_off else steps
+
+    def _lacks_valid_bundle(self) -> bool:
+        if self._progress.validity is Validity.GOOD:
+            return is_published_bundle_void(self._progress.ceremonies, self._state, self._history)
+        return self._progress.validity in _FIXED_BY_NEW_APPROVAL
 
     def _cannot_be_signed(self) -> bool:
         is_unsigned = self._facts.lacks_signature and self._progress.validity is Validity.GOOD

@@ -61,6 +61,8 @@ class NextStep(Frozen, kw_only=False):
     """For ``ATTEND_HOLDER``, what the coordinator reports about each holder."""
     targets: Hidden[tuple[str, ...]] = ()
     """For ``REPLACE_BUNDLE``, the targets to which the emergency was delivered."""
+    is_bundle_void: Hidden[bool] = False
+    """For ``REQUEST_AGAIN``, whether the published bundle depends on a revoked key."""
 
     def is_owed_by(self, name: str | None) -> bool:
         """Return whether the named signer is among those of whom this step is expected."""

@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.policy import RevokedKey
+from quorumseal.kernel.policy import Action, RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.tally import count
 from quorumseal.replay.ceremony_state import CeremonyState
@@ -83,6 +83,22 @@ def validity_of(
     condition = next(validity for validity in Validity if applies[validity])
     until = max(filter(None, ends)) if condition is Validity.HELD else ceremony.until
     return ValidityResult(condition=condition, until=until, revocations=applying, void_keys=void)
+
+
+def is_published_bundle_void(
+    ceremonies: Iterable[CeremonyState], state: LogState, history: LogHistory
+) -> bool:
+    """Return whether the bundle that users download for a version depends on a revoked key.
+
+    Each regular approval replaces the published bundle, so an older approval can be valid when this is true.
+    """
+    regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)
+    with_bundle = [release for release in regular if release.is_committed and release.is_witnessed]
+    newest = max(with_bundle, key=lambda release: release.chain[-1].position, default=None)
+    if newest is None:
+        return False
+
+    return needs_any_of(newest, find_void_keys(newest, state.policy.revoked_keys, state, history))
 
 
 def find_void_keys(

@@ -110,6 +110,8 @@ def remark_text(step: NextStep, record: ReleaseRecord) -> str | None:
             return f"The coordinator reports that the signing of {release} is waiting for {holders}."
         case PendingAction.PUBLISH:
             return f"{release} is approved, but its delivery needs a go-ahead."
+        case PendingAction.REQUEST_AGAIN if is_approved and step.is_bundle_void:
+            return f"The published bundle of {release} depends on a revoked key, so it needs new approvals."
         case PendingAction.REQUEST_AGAIN if is_approved:
             return (
                 f"The coordinator reports that {release} is not signed. The release key needs new approvals."

@@ -11,7 +11,7 @@ from tests.liveness.reverts import REVERTS
 
 pytestmark = pytest.mark.slow
 
-EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63)
+EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63, 297)
 DEEP_SEEDS: Final = range(300)
 
 

@@ -344,6 +344,16 @@ def test_the_files_of_a_thiefs_emergency_are_not_offered_for_ratification(org: I
     assert duties(org) == [f"request-again {PEOPLE} FILE"]
 
 
+def test_a_release_is_approved_again_if_a_revoked_key_voids_the_bundle_that_replaced_its_first() -> None:
+    org = org_with_outdated_release()
+    org.release(by="alice dan/2")
+    remove_member(org, "dan", revoked_keys=revoked_keys("dan/2"), release_keys=())
+    assert duties(org) == ["request-again rita"]
+
+    org.release(by="alice carol")
+    assert duties(org) == []
+
+
 def test_the_delivered_bundle_of_an_emergency_is_replaced_after_its_ratification() -> None:
     org = publishing_org(break_glass=True)
     report(org, reported_emergency(org), "started delivered")
