@@ -182,6 +182,8 @@ def choose_replaced(
     context: CommandContext, rivals: Sequence[Sequence[CeremonyState]], options: ReleaseRequestOptions
 ) -> tuple[CeremonyState, ...]:
     """Return the signer's open requests that a different request replaces, or raise an error."""
+    rivals = [group for group in rivals if not _may_be_decoy(context, group)]
+
     # Canceling a regular request ends its own emergencies, but not those of an earlier request that expired.
     replaced = tuple(own for group in rivals for own in group if not escalates(own.request, group[0].request))
     for first in replaced:
@@ -200,6 +202,16 @@ def choose_replaced(
             command = context.repeat_command(f"--accept-warnings {OTHER_REQUEST}")
         raise UserFacingError("request.open_exists", reason, next_step, command=command)
     return replaced
+
+
+def _may_be_decoy(context: CommandContext, group: Sequence[CeremonyState]) -> bool:
+    """Return whether others signed these requests and nobody can approve them, so the duties ignore them."""
+    if _signed_by(context.name, group):
+        return False
+
+    steps = context.record(ReleaseId.of(group[0].request)).next_steps
+    stuck = {step.request for step in steps if step.action is PendingAction.CANNOT_FINISH}
+    return all(ceremony.request.digest in stuck for ceremony in group)
 
 
 def gather_release(
