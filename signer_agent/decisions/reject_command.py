@@ -36,6 +36,7 @@ from signer_agent.releases.command_context import (
     open_context,
 )
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
+from signer_agent.releases.withheld_requests import find_withheld_request, withheld_request_error
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,
@@ -93,6 +94,9 @@ def run(options: Options) -> int:
         result = describe_signed(context.agent, drafts)
         if logged and options.request is None and Action.RELEASE not in open_actions:
             _check_objection_is_enough(context, release, result)
+        if withheld := find_withheld_request(context.agent, release):
+            context.screen.line(result)
+            raise withheld_request_error(context.agent, withheld)
         return context.finish(release, result, objections=logged)
 
 

@@ -29,6 +29,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_group,
 )
+from signer_agent.releases.withheld_requests import withheld_request_error
 from signer_agent.replica.own_requests import list_unlogged_requests
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
@@ -144,12 +145,7 @@ def _save_cancellations(
 def _unlogged_error(context: CommandContext, unlogged: list[Request]) -> UserFacingError:
     for request in unlogged:
         if not _has_saved_cancellation(context, request):
-            return UserFacingError(
-                "log.withheld",
-                f"You also signed a request for {describe_request(request)} that is not in the log",
-                "To cancel it, run:",
-                command=context.command(f"cancel {ReleaseId.of(request).argument} {request_option(request)}"),
-            )
+            return withheld_request_error(context.agent, request)
 
     return UserFacingError(
         "log.withheld",

@@ -353,6 +353,28 @@ def test_naming_a_decoy_does_not_hide_a_withheld_request(people: CliOrg) -> None
     assert "You also signed a request" in result.text
 
 
+@pytest.mark.parametrize(
+    ("command", "exit_code"), [("reject widget@1.0 --reason Bad.", 3), ("request widget@1.0 fix.bin", 0)]
+)
+def test_no_cancellation_of_a_decoy_is_confirmed_while_the_real_request_is_withheld(
+    people: CliOrg, command: str, exit_code: int
+) -> None:
+    def pretend_to_refuse(_: Envelope) -> None:
+        raise CoordinatorError("request.vetoes", release="widget@1.0")
+
+    people.link.take = pretend_to_refuse
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+    people.link.take = people.link.take_now
+    people.org.force_request("ci", on_behalf_of="rita")
+    Path("fix.bin").write_text("The fix.")
+
+    result = people.run("rita", command, "yes", exit_code=exit_code)
+    people.org.cosign_checkpoint("alice bob carol")
+
+    assert "You also signed a request" in result.text
+    assert "You also signed a request" in people.run("rita", WAIT, exit_code=3).text
+
+
 def test_a_withheld_revocation_can_be_canceled(people: CliOrg) -> None:
     people.org.release()
     people.link.take = lambda _: None
