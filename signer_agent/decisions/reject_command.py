@@ -27,7 +27,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import Objection
+from quorumseal.statements.notes import Objection, Veto
 from signer_agent.agent import Agent
 from signer_agent.releases.command_context import (
     CommandContext,
@@ -36,7 +36,7 @@ from signer_agent.releases.command_context import (
     open_context,
 )
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
-from signer_agent.releases.withheld_requests import find_withheld_request, withheld_request_error
+from signer_agent.releases.withheld_requests import list_withheld_requests, withheld_request_error
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,
@@ -89,14 +89,15 @@ def run(options: Options) -> int:
             ceremony.request.action for group in context.open_groups(release) for ceremony in group
         }
 
+        withheld = list_withheld_requests(context.agent, release)
         logged = sign_objections(context, options, drafts, reason)
 
         result = describe_signed(context.agent, drafts)
         if logged and options.request is None and Action.RELEASE not in open_actions:
             _check_objection_is_enough(context, release, result)
-        if withheld := find_withheld_request(context.agent, release):
+        if withheld and not all(isinstance(draft, Veto) for draft in drafts):
             context.screen.line(result)
-            raise withheld_request_error(context.agent, withheld)
+            raise withheld_request_error(context.agent, withheld[0])
         return context.finish(release, result, objections=logged)
 
 

@@ -22,7 +22,7 @@ from signer_agent.agent import Agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext, add_duration_option
 from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
-from signer_agent.releases.withheld_requests import find_withheld_request, withheld_request_error
+from signer_agent.releases.withheld_requests import check_nothing_opposed_is_withheld
 from signer_agent.replica.errors import explain, withheld_error
 from signer_agent.replica.own_stops import OwnStop, find_effect, find_own_stop, forget_command, list_own_stops
 from signer_agent.signing.pending_proposals import open_proposals
@@ -129,8 +129,7 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
             seconds = _MAX_RECEIPT_SECONDS
             continue
         _check_own_stops(agent, own)
-        if withheld := find_withheld_request(agent):
-            raise withheld_request_error(agent, withheld)
+        check_nothing_opposed_is_withheld(agent)
         report = examine_stops(agent, newest_stops(agent))
         if report.is_confirmed or report.approved or time.monotonic() >= end:
             break

@@ -7,23 +7,33 @@ immune, because it names the version. Any other objection ends only one request.
 
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
+from quorumseal.replay.ceremony_state import release_name
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_request, request_option
-from signer_agent.replica.own_requests import list_unlogged_requests
+from signer_agent.replica.own_requests import list_unlogged_requests, request_file
 from signer_agent.replica.own_stops import StopKind, read_stops
 from signer_agent.signing.statements import now
 
 
-def find_withheld_request(agent: Agent, release: ReleaseId | None = None) -> Request | None:
-    """Return an unlogged request of this agent for something that its owner has objected to."""
-    for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
-        if release not in (None, ReleaseId.of(request)):
-            continue
+def list_withheld_requests(agent: Agent, release: ReleaseId) -> list[Request]:
+    """Return the requests for a version that this agent has sent, and that the log lacks.
 
+    Call this before sending an objection, because the coordinator can log such a request in response.
+    """
+    unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
+    return [request for request in unlogged if release_name(request).lower() == release.argument.lower()]
+
+
+def check_nothing_opposed_is_withheld(agent: Agent) -> None:
+    """Raise an error if the log lacks a request of this agent for something that its owner objected to."""
+    for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
         stops = (stop for _, stop in read_stops(agent.home))
         if any(stop.kind is not StopKind.VETO and stop.opposes(request) for stop in stops):
-            return request
-    return None
+            error = withheld_request_error(agent, request)
+            file = shell_quote(str(request_file(agent.home, request.digest)))
+            error.warnings = (f"If it would do no harm to approve that request, delete {file} instead.",)
+            raise error
 
 
 def withheld_request_error(agent: Agent, request: Request) -> UserFacingError:

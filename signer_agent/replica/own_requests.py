@@ -21,12 +21,12 @@ from signer_agent.home.home import AgentHome
 def remember_request(home: AgentHome, payload: bytes) -> None:
     """Record a signed request before it is sent."""
     home.requests_directory.mkdir(exist_ok=True)
-    replace_file(str(_request_file(home, digest_of(payload))), payload)
+    replace_file(str(request_file(home, digest_of(payload))), payload)
 
 
 def forget_logged_request(home: AgentHome, request: Request) -> None:
     """Delete the record of a request that the log now contains."""
-    _request_file(home, request.digest).unlink(missing_ok=True)
+    request_file(home, request.digest).unlink(missing_ok=True)
 
 
 def list_unlogged_requests(
@@ -42,5 +42,5 @@ def list_unlogged_requests(
     return requests
 
 
-def _request_file(home: AgentHome, digest: str) -> Path:
+def request_file(home: AgentHome, digest: str) -> Path:
     return home.requests_directory / digest.removeprefix("sha256:")

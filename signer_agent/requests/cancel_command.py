@@ -29,8 +29,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_group,
 )
-from signer_agent.releases.withheld_requests import withheld_request_error
-from signer_agent.replica.own_requests import list_unlogged_requests
+from signer_agent.releases.withheld_requests import list_withheld_requests, withheld_request_error
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,
@@ -39,7 +38,7 @@ from signer_agent.review.objections import (
     no_open_release_error,
     sign_objections,
 )
-from signer_agent.signing.statements import attach_text, now, read_text, sign_draft
+from signer_agent.signing.statements import attach_text, read_text, sign_draft
 
 ABOUT: Final = """\
 Cancel a request that you made, or that a CI job made on your behalf. If your
@@ -66,7 +65,7 @@ def run(options: Options) -> int:
     reason = attach_text(options.reason)
 
     with open_context(options, needs_coordinator=False) as context:
-        unlogged = _find_unlogged_requests(context, options.release)
+        unlogged = list_withheld_requests(context.agent, options.release)
         if not unlogged:
             result, entries = _cancel_logged(context, options, reason)
             return context.finish(options.release, result, objections=entries)
@@ -107,13 +106,6 @@ def _cancel_logged(
 def _has_own_open_request(context: CommandContext, release: ReleaseId) -> bool:
     still_open = (ceremony for ceremony in context.agent.ceremonies(*release) if not ceremony.ending)
     return any(context.name in ceremony.request.requesters for ceremony in still_open)
-
-
-def _find_unlogged_requests(context: CommandContext, release: ReleaseId) -> list[Request]:
-    """Return the signer's requests for this version that the log lacks."""
-    agent = context.agent
-    unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
-    return [request for request in unlogged if ReleaseId.of(request) == release]
 
 
 def _is_selected(request: Request, options: Options) -> bool:

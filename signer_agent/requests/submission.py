@@ -31,7 +31,7 @@ from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext, add_duration_option
 from signer_agent.releases.last_reviewed import note_files
 from signer_agent.releases.release_argument import ReleaseId, describe_request, describe_requester
-from signer_agent.releases.withheld_requests import find_withheld_request, withheld_request_error
+from signer_agent.releases.withheld_requests import list_withheld_requests, withheld_request_error
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.review.approval import (
     ApprovalOptions,
@@ -171,14 +171,17 @@ def without_replaced(review: Review, params: RequestParams) -> Review:
 
 def cancel_replaced(agent: Agent, params: RequestParams) -> None:
     """Cancel the signer's own open requests that a new request replaces."""
+    if not params.replaces:
+        return
+
+    # This is only a warning, because a request that the coordinator refused must not block a fix.
+    for withheld in list_withheld_requests(agent, params.release):
+        error = withheld_request_error(agent, withheld)
+        agent.warn(f"{error.reason}. {error.next_step}", command=error.command)
+
     for ceremony in params.replaces:
         if agent.is_open(ceremony.request):
             sign_and_send(agent, draft_rejection(agent, ceremony.request, None, cancels=True))
-
-    # This is only a warning, because a request that the coordinator refused must not block a fix.
-    if withheld := find_withheld_request(agent, params.release):
-        error = withheld_request_error(agent, withheld)
-        agent.warn(f"{error.reason}. {error.next_step}", command=error.command)
 
 
 def obtain_own_consent(

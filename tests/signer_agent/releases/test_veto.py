@@ -375,6 +375,29 @@ def test_no_cancellation_of_a_decoy_is_confirmed_while_the_real_request_is_withh
     assert "You also signed a request" in people.run("rita", WAIT, exit_code=3).text
 
 
+def test_reject_fails_if_the_real_request_is_logged_in_response_to_the_decoys_end(people: CliOrg) -> None:
+    withheld = []
+
+    def pretend_to_refuse(envelope: Envelope) -> None:
+        withheld.append(envelope)
+        raise CoordinatorError("request.vetoes", release="widget@1.0")
+
+    def log_both(envelope: Envelope) -> None:
+        people.link.take_now(envelope)
+        people.link.take_now(withheld[0])
+
+    people.link.take = pretend_to_refuse
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+    people.org.force_request("ci", on_behalf_of="rita")
+    people.link.take = log_both
+
+    refusal = people.run("rita", "reject widget@1.0 --reason Bad.", "yes", exit_code=3)
+    people.link.take = people.link.take_now
+    people.paste("rita", refusal, "yes")
+
+    assert not people.org.state.open_ceremonies
+
+
 def test_a_withheld_revocation_can_be_canceled(people: CliOrg) -> None:
     people.org.release()
     people.link.take = lambda _: None
