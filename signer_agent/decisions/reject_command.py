@@ -36,7 +36,7 @@ from signer_agent.releases.command_context import (
     open_context,
 )
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
-from signer_agent.releases.withheld_requests import list_withheld_requests, withheld_request_error
+from signer_agent.releases.withheld_requests import announce_withheld_requests, withheld_request_error
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,
@@ -80,6 +80,7 @@ def run(options: Options) -> int:
     reason = attach(options.reason.encode())
 
     with open_context(options, needs_coordinator=False) as context:
+        withheld = announce_withheld_requests(context.agent, release)
         if options.request is None:
             drafts = _object_to_version(context, release, reason)
         else:
@@ -89,7 +90,6 @@ def run(options: Options) -> int:
             ceremony.request.action for group in context.open_groups(release) for ceremony in group
         }
 
-        withheld = list_withheld_requests(context.agent, release)
         logged = sign_objections(context, options, drafts, reason)
 
         result = describe_signed(context.agent, drafts)

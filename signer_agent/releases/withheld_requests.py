@@ -16,13 +16,19 @@ from signer_agent.replica.own_stops import StopKind, read_stops
 from signer_agent.signing.statements import now
 
 
-def list_withheld_requests(agent: Agent, release: ReleaseId) -> list[Request]:
-    """Return the requests for a version that this agent has sent, and that the log lacks.
+def announce_withheld_requests(agent: Agent, release: ReleaseId) -> list[Request]:
+    """Warn about the requests for a version that this agent has sent and the log lacks, and return them.
 
-    Call this before sending an objection, because the coordinator can log such a request in response.
+    Call this before objecting, because the coordinator can respond by logging them or with any error.
     """
     unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
-    return [request for request in unlogged if release_name(request).lower() == release.argument.lower()]
+    withheld = [request for request in unlogged if release_name(request).lower() == release.argument.lower()]
+    for request in withheld:
+        agent.warn(
+            f"Your request for {describe_request(request)} ({request_option(request)}) is not in the log, "
+            "and can still be approved. Cancel it, and tell your colleagues directly."
+        )
+    return withheld
 
 
 def check_nothing_opposed_is_withheld(agent: Agent) -> None:
@@ -30,10 +36,11 @@ def check_nothing_opposed_is_withheld(agent: Agent) -> None:
     for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
         stops = (stop for _, stop in read_stops(agent.home))
         if any(stop.kind is not StopKind.VETO and stop.opposes(request) for stop in stops):
-            error = withheld_request_error(agent, request)
             file = shell_quote(str(request_file(agent.home, request.digest)))
-            error.warnings = (f"If it would do no harm to approve that request, delete {file} instead.",)
-            raise error
+            agent.warn(
+                "To ignore the following request, if approving it would do no harm:", command=f"rm {file}"
+            )
+            raise withheld_request_error(agent, request)
 
 
 def withheld_request_error(agent: Agent, request: Request) -> UserFacingError:

@@ -29,7 +29,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_group,
 )
-from signer_agent.releases.withheld_requests import list_withheld_requests, withheld_request_error
+from signer_agent.releases.withheld_requests import announce_withheld_requests, withheld_request_error
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,
@@ -65,16 +65,12 @@ def run(options: Options) -> int:
     reason = attach_text(options.reason)
 
     with open_context(options, needs_coordinator=False) as context:
-        unlogged = list_withheld_requests(context.agent, options.release)
+        unlogged = announce_withheld_requests(context.agent, options.release)
         if not unlogged:
             result, entries = _cancel_logged(context, options, reason)
             return context.finish(options.release, result, objections=entries)
 
         # Withholding one request must neither shield another one, nor let this command report a success.
-        context.agent.warn(
-            f"One of your requests for {options.release} is not in the log, and can still be approved. "
-            "Tell your colleagues directly."
-        )
         selected = [request for request in unlogged if _is_selected(request, options)]
         _save_cancellations(context, options, selected, reason)
 

@@ -31,7 +31,7 @@ from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext, add_duration_option
 from signer_agent.releases.last_reviewed import note_files
 from signer_agent.releases.release_argument import ReleaseId, describe_request, describe_requester
-from signer_agent.releases.withheld_requests import list_withheld_requests, withheld_request_error
+from signer_agent.releases.withheld_requests import announce_withheld_requests
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.review.approval import (
     ApprovalOptions,
@@ -175,9 +175,7 @@ def cancel_replaced(agent: Agent, params: RequestParams) -> None:
         return
 
     # This is only a warning, because a request that the coordinator refused must not block a fix.
-    for withheld in list_withheld_requests(agent, params.release):
-        error = withheld_request_error(agent, withheld)
-        agent.warn(f"{error.reason}. {error.next_step}", command=error.command)
+    announce_withheld_requests(agent, params.release)
 
     for ceremony in params.replaces:
         if agent.is_open(ceremony.request):

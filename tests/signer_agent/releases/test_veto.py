@@ -371,7 +371,7 @@ def test_no_cancellation_of_a_decoy_is_confirmed_while_the_real_request_is_withh
     result = people.run("rita", command, "yes", exit_code=exit_code)
     people.org.cosign_checkpoint("alice bob carol")
 
-    assert "You also signed a request" in result.text
+    assert "can still be approved" in result.text
     assert "You also signed a request" in people.run("rita", WAIT, exit_code=3).text
 
 
@@ -396,6 +396,16 @@ def test_reject_fails_if_the_real_request_is_logged_in_response_to_the_decoys_en
     people.paste("rita", refusal, "yes")
 
     assert not people.org.state.open_ceremonies
+
+
+def test_reject_names_a_withheld_request_even_if_the_coordinator_drops_the_objection(people: CliOrg) -> None:
+    people.link.take = lambda _: None
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3)
+    people.org.force_request("ci", on_behalf_of="rita")
+
+    result = people.run("rita", "reject widget@1.0 --reason Bad.", "yes", exit_code=3)
+
+    assert "is not in the log, and can still be approved" in result.text
 
 
 def test_a_withheld_revocation_can_be_canceled(people: CliOrg) -> None:
