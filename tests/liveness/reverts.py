@@ -114,7 +114,7 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "an invalidated release is not work": Revert(
-        PlantedBug(_DutyFinder._approve_again, "validity in _FIXED_BY_NEW_APPROVAL", "False"),
+        PlantedBug(_DutyFinder._approve_again, "self._lacks_valid_bundle()", "False"),
         seed=54,
         failure="Dead end",
     ),
