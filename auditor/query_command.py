@@ -37,7 +37,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    name, source = options.query, LogSource.of(options)
+    name = options.query
+    source = LogSource.of(options)
     if options.csv and options.json:
         raise UserFacingError("usage.arguments", "--csv and --json cannot be combined", "Remove one of them.")
     query, run_query = QUERIES[name]

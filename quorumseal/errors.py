@@ -160,7 +160,8 @@ class UserFacingError(QuorumsealError):
         if cause:
             facts = {**(facts or {}), "cause": cause}
         super().__init__(code, **(facts or {}))
-        self.reason, self.next_step = reason, next_step
+        self.reason = reason
+        self.next_step = next_step
         self.command = command
         self.lead = ""
         """The consequence for the user, shown before the reason, such as ``Do not use widget.tar.gz``."""

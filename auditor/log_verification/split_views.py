@@ -147,7 +147,8 @@ def _compare_checkpoint(
 
 def compare_document(audit: AuditContext, path: str) -> None:
     """Compare a bundle or a status file with this log, and add any violations or gaps to the audit."""
-    data, name = read_bytes(path, MAX_DOCUMENT_BYTES), shell_quote(path)
+    data = read_bytes(path, MAX_DOCUMENT_BYTES)
+    name = shell_quote(path)
     try:
         with suppress(QuorumsealError):
             bundle = read_file(data, Bundle)
@@ -186,14 +187,16 @@ def _compare_proofs(audit: AuditContext, entry: bytes, proofs: Iterable[Inclusio
 
 def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
     """Yield the revocations that a status file omits even though they were logged before it was signed."""
-    root, ever = audit.state.signed.root_digests[0], timedelta.max
+    root = audit.state.signed.root_digests[0]
+    ever = timedelta.max
     trust = TrustFile(
         organization="", root=root, status_required=False, max_signed_age=ever, max_witnessed_age=ever
     )
     status = open_status(data, trust)
     signed_at = status.signed_at - MAX_CLOCK_SKEW
     for ceremony in audit.ceremonies(index_keys.revocations()):
-        outcome, commit = outcome_of(ceremony), ceremony.chain[-1].entry
+        outcome = outcome_of(ceremony)
+        commit = ceremony.chain[-1].entry
         is_active = outcome.revocation is not None and outcome.revocation.is_active_at(status.signed_at)
         if is_active and commit.at < signed_at and outcome not in status.revocations:
             yield request_text(ceremony.request)

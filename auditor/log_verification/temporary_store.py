@@ -107,7 +107,8 @@ class TemporaryStore:
 
     def add_reference(self, reference: AttachmentReference) -> None:
         """Record that a statement refers to an attachment."""
-        timestamp, kind = reference.at.timestamp(), str(reference.content)
+        timestamp = reference.at.timestamp()
+        kind = str(reference.content)
         row = (timestamp, reference.signer, reference.request, kind, reference.digest)
         self._run("INSERT INTO mentions VALUES (?, ?, ?, ?, ?)", row)
 

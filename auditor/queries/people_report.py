@@ -33,7 +33,8 @@ def list_people(audit: AuditContext) -> Iterator[AuditRow]:
     spans: list[tuple[RoleAssignment, datetime, datetime | None]] = []
     signed_policy_at = {name: logged.entry.at for logged in audit.policies() for name in signers_of(logged)}
     for logged in audit.policies():
-        assignments, at = _assignments_of(logged), logged.entry.at
+        assignments = _assignments_of(logged)
+        at = logged.entry.at
         spans += [
             (assignment, start, at) for assignment, start in since.items() if assignment not in assignments
         ]

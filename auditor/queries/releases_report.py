@@ -66,7 +66,8 @@ def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
 
 def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
     """Build the row for a release, with its status, requester, and approvers."""
-    name, main = release_name(release.first_request), record.request(record.main_request)
+    name = release_name(release.first_request)
+    main = record.request(record.main_request)
     severity, status = verdict_phrase(record, Viewer())
     by_role = _approvers_by_role(main, audit)
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
@@ -167,12 +168,14 @@ def _list_request_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             if not audit.period.has(logged.entry.at):
                 continue
             statement = signed.decision
-            verb, accepted = verb_of(statement, ceremony), attached.accepted_warnings(statement)
+            verb = verb_of(statement, ceremony)
+            accepted = attached.accepted_warnings(statement)
             # A signer can claim any role in a decision, so report only the roles that the policy grants.
             roles = tuple(
                 sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))
             )
-            reason, key_kind = attached.reason(statement), KeyKind.of(signed.key)
+            reason = attached.reason(statement)
+            key_kind = KeyKind.of(signed.key)
             named = [role for role in roles if role != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", accepting {warnings_text(accepted)}" if accepted else ""
@@ -211,7 +214,8 @@ def list_self_approvals(audit: AuditContext) -> Iterator[AuditRow]:
         regular = find_regular(ceremony.request, audit.store)
         requesters = ceremony.request.requesters | (regular.request.requesters if regular else set())
         for logged, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
-            name, at = signed.decision.signer, logged.entry.at
+            name = signed.decision.signer
+            at = logged.entry.at
             if isinstance(signed.decision, Approval) and name in requesters and audit.period.has(at):
                 others = tuple(other for other in ceremony.decisions if other.decision.signer != name)
                 without = count(replace(ceremony.ceremony, decisions=others), ceremony.policy)

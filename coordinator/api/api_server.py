@@ -43,7 +43,9 @@ class ApiServer:
         get_notification_status: Callable[[], NotificationStatus] = NotificationStatus,
         limits: Limits = _DEFAULT_LIMITS,
     ) -> None:
-        self._listen, self._tls, self._limits = listen, tls, limits
+        self._listen = listen
+        self._tls = tls
+        self._limits = limits
         self._membership = Membership(writer)
         self._servicer = CoordinatorServicer(
             writer,
@@ -115,7 +117,8 @@ class ApiServer:
 
         def find_renewed() -> Any:  # None keeps the current certificate, but gRPC's type stub omits None.
             nonlocal current
-            before, current = current, self._tls()
+            before = current
+            current = self._tls()
             return None if current == before else _configuration(*current)
 
         credentials = grpc.dynamic_ssl_server_credentials(

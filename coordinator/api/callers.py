@@ -48,7 +48,9 @@ class Authenticator:
     def __init__(
         self, writer: Writer, membership: Membership, find_admission: Callable[[], JobAdmission | None]
     ) -> None:
-        self._writer, self._membership, self._find_admission = writer, membership, find_admission
+        self._writer = writer
+        self._membership = membership
+        self._find_admission = find_admission
         self._check_signed = lru_cache(maxsize=4096)(AuthToken.check_signed)
         self._tickets: dict[str, tuple[Caller, datetime]] = {}
         """The CI jobs that may upload, and until when, by ticket. A restart ends every ticket."""
@@ -85,7 +87,8 @@ class Authenticator:
 
     async def identify_job(self, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
         """Authenticate a CI job, which has no key. A service verifies the token from its CI provider."""
-        admit, head = self._find_admission(), self._writer.head
+        admit = self._find_admission()
+        head = self._writer.head
         if admit is None or head is None:
             raise QuorumsealError("job.disabled")
         _check_version(metadata)
@@ -171,8 +174,10 @@ class ConcurrencySlot:
     """An async context manager that an RPC must hold while it keeps messages in memory or has work done."""
 
     def __init__(self, caller: Caller, account: CallerUsage) -> None:
-        self.caller, self.budget = caller, account.budget
-        self._slots, self._is_held = account.slots, False
+        self.caller = caller
+        self.budget = account.budget
+        self._slots = account.slots
+        self._is_held = False
         self._work: asyncio.Future[Any] | None = None
 
     async def __aenter__(self) -> None:

@@ -65,7 +65,10 @@ class ConnectionLimiter:
 
     def _rank_strangers(self) -> list[tuple[int, ClientAddress]]:
         """Return the strangers' connections: each network's newest, then its second newest, and so on."""
-        by_account, by_network, strangers, ranks = Counter[str](), Counter[str](), [], {}
+        by_account = Counter[str]()
+        by_network = Counter[str]()
+        strangers = []
+        ranks = {}
         for descriptor, client in self._connections:
             account = self._accounts.get(client)
             if account is not None and by_account[account] < MAX_CONNECTIONS_PER_CALLER:

@@ -47,7 +47,9 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 _Context: TypeAlias = "grpc.aio.ServicerContext[Any, Any]"
 _Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 
-_CALL_COST, _BYTE_COST, _ERROR_COST = 0.3e-3, 10e-9, 2e-3
+_CALL_COST = 0.3e-3
+_BYTE_COST = 10e-9
+_ERROR_COST = 2e-3
 """Estimated CPU seconds that cannot be measured directly: per RPC, per byte, and per rejected RPC."""
 _TRANSFER_BYTE_COST: Final = 1e-9
 """An artifact's bytes cost less than other bytes, because they are never parsed."""
@@ -70,7 +72,8 @@ class CallDispatcher:
     """Admits RPCs, tracks those in progress, and routes them to the servicer."""
 
     def __init__(self, authenticator: Authenticator, limits: Limits) -> None:
-        self._authenticator, self._limits = authenticator, limits
+        self._authenticator = authenticator
+        self._limits = limits
         self._accounts: dict[str, CallerUsage] = defaultdict(partial(CallerUsage, limits))
         self._transfer_accounts = defaultdict[str, CallerUsage](
             partial(CallerUsage, limits, for_transfers=True)
@@ -145,17 +148,22 @@ class CallDispatcher:
     async def _serve(
         self, method: str, context: _Context, respond: Callable[[ConcurrencySlot, _Context], Awaitable[None]]
     ) -> None:
-        loop, task = asyncio.get_running_loop(), asyncio.current_task()
-        began, outcome, caller = loop.time(), CallOutcome.ABANDONED, None
+        loop = asyncio.get_running_loop()
+        task = asyncio.current_task()
+        began = loop.time()
+        outcome = CallOutcome.ABANDONED
+        caller = None
         self._tasks.add(task)
         try:
             caller = await self._admit(method, context)
             account = self._account_of(caller, method)
-            self.in_progress, account.calls = self.in_progress + 1, account.calls + 1
+            self.in_progress = self.in_progress + 1
+            account.calls = account.calls + 1
             try:
                 await respond(ConcurrencySlot(caller, account), context)
             finally:
-                self.in_progress, account.calls = self.in_progress - 1, account.calls - 1
+                self.in_progress = self.in_progress - 1
+                account.calls = account.calls - 1
             outcome = CallOutcome.ANSWERED
         except grpc.aio.InternalError:  # The caller has disconnected.
             raise asyncio.CancelledError from None

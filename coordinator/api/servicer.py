@@ -132,7 +132,8 @@ def list_open_requests(state: LogState, page_token: str) -> wire.ListOpenRequest
     start = _read_token(page_token) or 0
     openings = (ceremony.chain[0] for ceremony in state.open_ceremonies.values())
     remaining = [stored for stored in openings if stored.position >= start]
-    page, later = remaining[:MAX_OPEN_REQUESTS_PER_PAGE], remaining[MAX_OPEN_REQUESTS_PER_PAGE:]
+    page = remaining[:MAX_OPEN_REQUESTS_PER_PAGE]
+    later = remaining[MAX_OPEN_REQUESTS_PER_PAGE:]
     return wire.ListOpenRequestsResponse(
         requests=[write_envelope(read_body(stored.entry, Envelope)) for stored in page],
         next_page_token=str(later[0].position) if later else "",
@@ -197,9 +198,13 @@ class CoordinatorServicer:
         artifacts: ArtifactService,
     ) -> None:
         # Transfers have their own threads, so that a slow disk cannot hold up the other RPCs.
-        self._artifacts, self.transfer_threads = artifacts, ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
-        self._writer, self._membership, self._published = writer, membership, get_published
-        self._find_release_keys, self._limits = find_release_keys, limits
+        self._artifacts = artifacts
+        self.transfer_threads = ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
+        self._writer = writer
+        self._membership = membership
+        self._published = get_published
+        self._find_release_keys = find_release_keys
+        self._limits = limits
         self._get_notification_status = get_notification_status
         self.pages = LogPager(writer)
 
@@ -227,7 +232,8 @@ class CoordinatorServicer:
         return response
 
     async def PutArtifact(self, request: wire.PutArtifactRequest, slot: ConcurrencySlot) -> Message:
-        chunk, state = ArtifactChunk(size=request.size, data=request.data), self._state()
+        chunk = ArtifactChunk(size=request.size, data=request.data)
+        state = self._state()
         require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
         if not request.request_digest:
             write = partial(self._artifacts.write_shipped, slot.caller, state)
@@ -308,7 +314,8 @@ class CoordinatorServicer:
         await slot.in_writer(self._writer, work)
         with suppress(QuorumsealError):  # The proposal is stored, so adoption is retried in the background.
             await slot.in_writer(self._writer, self._membership.adopt)
-        digest, head = digest_of(sent.policy_payload), self._writer.head
+        digest = digest_of(sent.policy_payload)
+        head = self._writer.head
         is_adopted = head is not None and digest in head.state.policy.lineage
         return wire.SubmitProposalResponse(policy_digest=digest, adopted=is_adopted)
 
@@ -435,7 +442,8 @@ def _read_attachments(
     transaction: Transaction, request: wire.BatchGetAttachmentsRequest
 ) -> wire.BatchGetAttachmentsResponse:
     """Read attachments one at a time, because each can be large. List those that do not fit as deferred."""
-    answer, size = wire.BatchGetAttachmentsResponse(), 0
+    answer = wire.BatchGetAttachmentsResponse()
+    size = 0
     for digest in map(check_digest, at_most(MAX_DIGESTS_PER_CALL, request.digests)):
         if size > _MAX_BATCH_BYTES:
             answer.deferred_digests.append(digest)

@@ -84,7 +84,9 @@ class ArtifactService:
     """The coordinator's thread-safe artifact storage. The caller starts ``sweeper`` and ``prober``."""
 
     def __init__(self, writer: Writer, settings: ArtifactSettings) -> None:
-        self._writer, self._settings, self._store = writer, settings, settings.open_store()
+        self._writer = writer
+        self._settings = settings
+        self._store = settings.open_store()
         self._partials = settings.directory / "partial"
         self._approved_files = ApprovedFiles(timedelta(days=settings.keep_days))
         self._expired_files = ExpiredFiles()
@@ -192,7 +194,8 @@ class ArtifactService:
 
     def is_uploading(self, ceremony: CeremonyState) -> bool:
         """Return whether an open request lacks files whose upload is in progress or may be about to start."""
-        now, requested_at = self._writer.clock.now(), ceremony.chain[0].entry.at
+        now = self._writer.clock.now()
+        requested_at = ceremony.chain[0].entry.at
         active_at = self._last_chunk_at.get(ceremony.request.digest, requested_at)
         is_active = now < min(active_at + MAX_UPLOAD_PAUSE, requested_at + MAX_NOTIFICATION_DELAY)
         return is_active and not all(digest in self._sizes for digest in hashes_of(ceremony.request))
@@ -205,7 +208,8 @@ class ArtifactService:
         """
         with self._lock, _reporting_failures():
             may_delete = self._writer.find_reason_not_to_sign() is None
-            head, now = self._writer.head, self._writer.clock.now()
+            head = self._writer.head
+            now = self._writer.clock.now()
             if head is None or not self._writer.is_serving:
                 return _SWEEP_SECONDS
             state = head.state
@@ -227,14 +231,16 @@ class ArtifactService:
             for digest in sizes.keys() - needed - spared if may_delete else ():
                 self._store.delete(digest)
                 del sizes[digest]
-            names, oldest = {f".{digest.hex()}" for digest in needed}, (now - MAX_PARTIAL_AGE).timestamp()
+            names = {f".{digest.hex()}" for digest in needed}
+            oldest = (now - MAX_PARTIAL_AGE).timestamp()
             for partial in self._partials.glob("*/*") if may_delete else ():
                 with suppress(FileNotFoundError):  # Its upload has just been completed.
                     if partial.suffix not in names or partial.stat().st_mtime < oldest:
                         partial.unlink()
             for request in self._last_chunk_at.keys() - state.open_ceremonies.keys():
                 del self._last_chunk_at[request]
-            self._sizes, self._swept = sizes, version if may_delete else None
+            self._sizes = sizes
+            self._swept = version if may_delete else None
             self._expendable = [digest for _, digest in expired if digest in spared and may_delete]
             self._delete_expendable(0)
         return _SWEEP_SECONDS
@@ -272,7 +278,8 @@ class ArtifactService:
     def _check_quotas(
         self, ceremony: CeremonyState, digest: bytes, partial: Path, size: int, rest: int
     ) -> None:
-        settings, request = self._settings, ceremony.request
+        settings = self._settings
+        request = ceremony.request
         with self._lock:
             require(not ceremony.is_committed or digest in self._approved, "storage.refused", cause="expired")
             in_release = size + self._total(hashes_of(request))
@@ -296,7 +303,8 @@ class ArtifactService:
 
     def _is_intact(self, digest: bytes) -> bool:
         """Return whether the stored copy of a file has the right hash, and delete the copy if it does not."""
-        hashed, offset = hashlib.sha256(), 0
+        hashed = hashlib.sha256()
+        offset = 0
         while (chunk := self._store.read(digest, offset, CHUNK_BYTES)) and chunk.data:
             hashed.update(chunk.data)
             offset += len(chunk.data)

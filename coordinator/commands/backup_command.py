@@ -36,7 +36,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
-        settings, file = read_settings(directory), Path(options.file)
+        settings = read_settings(directory)
+        file = Path(options.file)
         if os.path.isdir(file):  # noqa: PTH112 - pathlib raises an error if permission is denied
             file /= f"{settings.organization}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
         head = write_backup(settings.database, file, settings.organization)
@@ -45,7 +46,8 @@ def run(options: Options) -> int:
     if options.json:
         print_json({"done": True, "file": str(file), "entries": entries})
         return ExitCode.DONE
-    screen, name = Screen(sys.stdout), shell_quote(str(file))
+    screen = Screen(sys.stdout)
+    name = shell_quote(str(file))
     screen.say(Severity.FACT, f"Backed up {count_text(entries, 'log entry', 'log entries')} to {name}.")
     screen.add("Store the backup on another computer. It contains no keys, so back those up separately.")
     screen.command("To restore this backup:", settings.directory.command(f"coordinator restore {name}"))

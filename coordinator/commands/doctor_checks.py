@@ -144,7 +144,8 @@ def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[Diagno
 
 def _examine_replication(storage: Storage) -> Iterator[DiagnosticResult]:
     with storage.engines.reading() as connection:
-        synchronous, replicas = is_synchronous(connection), count_replicas(connection)
+        synchronous = is_synchronous(connection)
+        replicas = count_replicas(connection)
         timeline = find_timeline(connection)
     if synchronous and replicas:
         yield passed_check("PostgreSQL replicates synchronously")
@@ -173,7 +174,8 @@ def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # Verification is off because nothing is sent, and a self-signed certificate is compared below.
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols(["h2"])
     try:
         with (
@@ -291,7 +293,8 @@ def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterato
 
 def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     """Check the artifact storage. Problems are only warnings, because releases work without it."""
-    artifacts, name = settings.artifacts, shell_quote(str(settings.artifacts.directory))
+    artifacts = settings.artifacts
+    name = shell_quote(str(settings.artifacts.directory))
     existing = nearest_existing(artifacts.directory)
     if not (existing.is_dir() and os.access(existing, os.R_OK | os.W_OK | os.X_OK)):
         next_step = "Make the coordinator's user its owner, or set directory under [artifacts]."
@@ -322,7 +325,8 @@ def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator
     files = filter(None, (file_of(settings.database), settings.high_water_mark))
     for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
         existing = nearest_existing(place)
-        name, free = shell_quote(str(place)), shutil.disk_usage(existing).free
+        name = shell_quote(str(place))
+        free = shutil.disk_usage(existing).free
         if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
             next_step = "Make the coordinator's user the owner of this directory, or configure another one."
             yield failed_check(f"The coordinator cannot write to {name}", next_step)

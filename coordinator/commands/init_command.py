@@ -226,8 +226,10 @@ def _draw(
     mail: str,
 ) -> None:
     policy = config.settings
-    screen, directory = Screen(sys.stdout), settings.directory
-    name, path = settings.organization, shell_quote(str(directory.path))
+    screen = Screen(sys.stdout)
+    directory = settings.directory
+    name = settings.organization
+    path = shell_quote(str(directory.path))
     screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)

@@ -39,7 +39,8 @@ def make_invitations(settings: CoordinatorSettings, names: Iterable[str]) -> dic
     An unregistered invitation gives a member the coordinator's address, but cannot be used to enroll.
     """
     fingerprint = _fingerprint(settings)
-    organization, address = settings.organization, ",".join(read_addresses(settings.address))
+    organization = settings.organization
+    address = ",".join(read_addresses(settings.address))
     return {
         name: Invitation(name=name, organization=organization, address=address, fingerprint=fingerprint)
         for name in names

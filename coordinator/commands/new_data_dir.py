@@ -39,7 +39,10 @@ from quorumseal.system.files import on_os_error, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 
 _DATABASE: Final = "coordinator.db"
-_LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"
+_LOG_KEY = "log.key"
+_TLS_KEY = "tls.key"
+_CERTIFICATE = "certificate.pem"
+_MARK = "high-water-mark"
 JOB_KEY: Final = "job.key"
 _OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, JOB_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
 _SETTINGS: Final = """\

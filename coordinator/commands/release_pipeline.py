@@ -74,7 +74,9 @@ def add_pipeline_options(parser: ArgumentParser) -> None:
 
 def suggest_settings(options: PipelineOptions, products: list[str]) -> PolicySettings:
     """Return the first policy's settings, with the status URL, CI job, and target from the options."""
-    job, users, package = options.job, options.account or [], options.publisher
+    job = options.job
+    users = options.account or []
+    package = options.publisher
     if bool(job) != bool(users) or ((job or package) and len(products) > 1):
         reason = "--job and --account must be used together, and --job and --publisher allow one --product"
         raise UserFacingError("usage.arguments", reason, "You can add more products to the policy later.")
@@ -95,9 +97,13 @@ def suggest_settings(options: PipelineOptions, products: list[str]) -> PolicySet
 
 def _suggest_job(product: str, repository: str, host: str, number: str) -> TrustedCiJob:
     """Return the job for a repository on github.com or on a GitLab server."""
-    provider, issuer, workflow = "gitlab", f"https://{host}", ".gitlab-ci.yml"
+    provider = "gitlab"
+    issuer = f"https://{host}"
+    workflow = ".gitlab-ci.yml"
     if host == "github.com":
-        provider, issuer, workflow = "github", _GITHUB_ISSUER, ".github/workflows/release.yml"
+        provider = "github"
+        issuer = _GITHUB_ISSUER
+        workflow = ".github/workflows/release.yml"
     place = {"repository": repository, "repository_id": number, "workflow": workflow}
     return TrustedCiJob(product=product, machine=JOB_MACHINE, provider=provider, issuer=issuer, **place)
 

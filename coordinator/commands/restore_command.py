@@ -302,7 +302,8 @@ def _continue_log(settings: CoordinatorSettings, files: Sequence[Path], options:
     if options.json:
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
-    screen, directory = Screen(sys.stdout), settings.directory
+    screen = Screen(sys.stdout)
+    directory = settings.directory
     database = shell_quote(address_of(settings.database))
     screen.say(Severity.FACT, f"The database {database} now has {_entries_text(restored)}.")
     for text in _former_text(restored):
@@ -358,7 +359,8 @@ def _report_new_log(
     *,
     as_json: bool,
 ) -> None:
-    state, key = _require_state(restored), fingerprint(settings.public_log_keys()[-1])
+    state = _require_state(restored)
+    key = fingerprint(settings.public_log_keys()[-1])
     lines = make_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(invitation) for name, invitation in lines.items()}
@@ -378,7 +380,8 @@ def _report_new_log(
         screen.say(Severity.WARNING, f"It also discards: {'; '.join(lost)}.")
     if versions := sorted(discarded_of(policy)):
         screen.say(Severity.FACT, f"It marks these versions as having lost a decision: {all_of(versions)}.")
-    names, carried = (signer.name for signer in policy.signers), blocks_of(policy) - state.blocked
+    names = (signer.name for signer in policy.signers)
+    carried = blocks_of(policy) - state.blocked
     if owners := [name for name in names if carried & keys_of(name, policy, state.root)]:
         screen.say(Severity.FACT, f"It keeps the discarded history's key blocks, for {all_of(owners)}.")
     _warn_if_not_compared(screen, files)

@@ -53,7 +53,8 @@ def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         settings = read_settings(directory)
         with settings.open_database() as storage:
-            state, keys = check_database(settings, storage), settings.public_log_keys()
+            state = check_database(settings, storage)
+            keys = settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
                 reason = "The policy administrators have not yet signed the first policy of this log"
                 raise UserFacingError("coordinator.not_set_up", reason, "Try again after they have signed.")

@@ -32,7 +32,8 @@ from quorumseal.pages.rendering import STATIC, PageLayout, render
 
 def make_app(context: ServiceContext, settings: DashboardSettings) -> ASGIApp:
     """Return the application. The API has its own thread pool, so page views cannot delay a decision."""
-    page_pool, phone_pool = RenderPool(), RenderPool()
+    page_pool = RenderPool()
+    phone_pool = RenderPool()
     routes = [*page_routes(context, settings, page_pool), *phone_routes.routes(context, settings, phone_pool)]
 
     @asynccontextmanager

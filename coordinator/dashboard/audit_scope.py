@@ -29,8 +29,12 @@ class DashboardScope(AuditScope):
     """The part of the log that matters for a period. ``is_complete`` is false if a limit cut it short."""
 
     def __init__(self, snapshot: LogSnapshot, days: Days, *, shows_excerpts: bool) -> None:
-        self.state, self.store, self.at = snapshot.state, snapshot.history, snapshot.at
-        self.period, self.shows_excerpts, self._context = days.period, shows_excerpts, snapshot.context
+        self.state = snapshot.state
+        self.store = snapshot.history
+        self.at = snapshot.at
+        self.period = days.period
+        self.shows_excerpts = shows_excerpts
+        self._context = snapshot.context
         self._ceremonies: dict[str, CeremonyState] = {}
         self._index: dict[str, list[StoredEntry]] = defaultdict(list)
         self._references: list[AttachmentReference] = []

@@ -28,14 +28,20 @@ class CpuBudget:
         wall_clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        self._cpu_clock, self._wall_clock, self._sleep = cpu_clock, wall_clock, sleep
-        self._credit, self._used, self._at = MAX_BURST_SECONDS, 0.0, wall_clock()
+        self._cpu_clock = cpu_clock
+        self._wall_clock = wall_clock
+        self._sleep = sleep
+        self._credit = MAX_BURST_SECONDS
+        self._used = 0.0
+        self._at = wall_clock()
 
     def wait(self) -> None:
         """Charge the CPU time used since the previous call, and sleep until any debt is paid off."""
-        used, now = self._cpu_clock(), self._wall_clock()
+        used = self._cpu_clock()
+        now = self._wall_clock()
         earned = (now - self._at) * MAX_CPU_SHARE
         self._credit = min(MAX_BURST_SECONDS, self._credit + earned - (used - self._used))
-        self._used, self._at = used, now
+        self._used = used
+        self._at = now
         if self._credit < 0:
             self._sleep(-self._credit / MAX_CPU_SHARE)

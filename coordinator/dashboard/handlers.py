@@ -31,7 +31,9 @@ class PageHandlers:
     """The handlers for one HTTP request. ``params`` contains its untrusted path and query parameters."""
 
     def __init__(self, settings: DashboardSettings, snapshot: LogSnapshot, params: Mapping[str, str]) -> None:
-        self._settings, self._snapshot, self._params = settings, snapshot, params
+        self._settings = settings
+        self._snapshot = snapshot
+        self._params = params
 
     def size(self) -> Response:
         """Return the number of entries in the log, which open pages poll to detect changes."""
@@ -39,7 +41,8 @@ class PageHandlers:
 
     def releases(self) -> Response:
         """Render the list of waiting releases, and of the releases in the selected period."""
-        days, at = self._days(), self._snapshot.at
+        days = self._days()
+        at = self._snapshot.at
         records, is_complete = self._snapshot.releases_in(days)
         rows = [row for row in map(row_of, records) if days.period.has(row.at)]
         waiting = [row for record in self._snapshot.waiting() for row in waiting_rows(record)]
@@ -85,7 +88,8 @@ class PageHandlers:
         )
 
     def _record(self) -> ReleaseRecord:
-        product, version = self._params["product"], self._params["version"]
+        product = self._params["product"]
+        version = self._params["version"]
         if (product + version).isprintable():
             for record in self._snapshot.records([(product, version)]):
                 return record
@@ -93,14 +97,17 @@ class PageHandlers:
 
     def _days(self) -> Days:
         """Return the selected period. If one bound is missing, the log's start or today takes its place."""
-        since, until = self._params.get("since"), self._params.get("until")
+        since = self._params.get("since")
+        until = self._params.get("until")
         if not (since or until):
             return self._snapshot.newest_month()
-        first, today = self._snapshot.first_time(), self._snapshot.at
+        first = self._snapshot.first_time()
+        today = self._snapshot.at
         return Days.read(since or f"{first:%Y-%m-%d}", until or f"{today:%Y-%m-%d}")
 
     def _navigation(self, days: Days) -> dict[str, object]:
-        earlier, later = days.shifted(-1), days.shifted(1)
+        earlier = days.shifted(-1)
+        later = days.shifted(1)
         return {
             "days": days,
             "period": days.label,

@@ -30,7 +30,10 @@ class LogSnapshot:
     def __init__(
         self, context: ServiceContext, state: LogState, history: LogHistory, *, at: datetime
     ) -> None:
-        self.context, self.state, self.history, self.at = context, state, history, at
+        self.context = context
+        self.state = state
+        self.history = history
+        self.at = at
 
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""

@@ -24,7 +24,8 @@ class RenderPool:
 
     def __init__(self) -> None:
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="dashboard")
-        self._busy, self._budget = 0, CpuBudget()
+        self._busy = 0
+        self._budget = CpuBudget()
 
     async def run(self, work: Callable[[], _Result]) -> _Result:
         """Run a function in a thread. Raise a ``BUSY`` error if the queue is full or the call times out."""

@@ -49,7 +49,8 @@ def read_dashboard_settings(file: Path) -> DashboardSettings | None:
         return None
     with reading_settings(file, "dashboard") as fields:
         fields.require_known("url", "approval_page", "behind_sign_in", "listen")
-        url, approval_page = _origin(fields, "url"), _origin(fields, "approval_page")
+        url = _origin(fields, "url")
+        approval_page = _origin(fields, "approval_page")
         behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
         if not url and (approval_page or behind_sign_in):
             raise fields.invalid_field("url", "the URL of the proxy in front of the dashboard")

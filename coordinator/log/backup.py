@@ -166,7 +166,8 @@ def _mark_as_copy(draft: Path) -> None:
 def _move_aside(target: Path) -> str | None:
     """Rename a database and its journal files. SQLite would apply a leftover journal to the new database."""
     names = (f"{target}.before-{number}" for number in count(1))
-    new_path, existed = next(name for name in names if not Path(name).exists()), target.exists()
+    new_path = next(name for name in names if not Path(name).exists())
+    existed = target.exists()
     for suffix in (*_SIDE_FILE_SUFFIXES, ""):
         with suppress(FileNotFoundError):
             Path(f"{target}{suffix}").rename(f"{new_path}{suffix}")

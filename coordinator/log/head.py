@@ -73,7 +73,8 @@ class LogHead(Frozen):
     def log(self) -> StoredLog:
         """The origin, position, size, and checkpoint of the current log."""
         state = self.state
-        origin, size = state.policy.log.origin, state.witness_state.tree.size
+        origin = state.policy.log.origin
+        size = state.witness_state.tree.size
         return StoredLog(origin=origin, first=state.first, size=size, checkpoint=self.checkpoint)
 
     @property
@@ -110,7 +111,8 @@ def move_head(transaction: Transaction, head: LogHead | None, state: LogState, c
 
     The entries must all belong to one log, which is either the current log or a new log that replaces it.
     """
-    tree, finished = Frontier(), () if head is None else head.finished
+    tree = Frontier()
+    finished = () if head is None else head.finished
     if head is not None and head.state.first == state.first:
         tree = head.state.witness_state.tree
     elif head is not None:

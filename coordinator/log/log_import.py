@@ -44,8 +44,10 @@ def organization_in(items: Iterable[Item]) -> str:
 def read_database(storage: Storage) -> Iterator[Item]:
     """Yield a database's unverified logs and attachments as a log export, ignoring its snapshot and index."""
     with storage.reading() as reader:
-        finished, checkpoint = reader.read_finished_logs(), reader.read_head()[0]
-        origin, first = checkpoint.split(b"\n")[0].decode(errors="replace"), sum(log.size for log in finished)
+        finished = reader.read_finished_logs()
+        checkpoint = reader.read_head()[0]
+        origin = checkpoint.split(b"\n")[0].decode(errors="replace")
+        first = sum(log.size for log in finished)
         current = StoredLog(origin=origin, first=first, size=reader.size - first, checkpoint=checkpoint)
         if not all(0 <= log.first <= log.first + log.size <= reader.size for log in (*finished, current)):
             raise _unusable("its list of logs does not match its entries")
@@ -72,11 +74,13 @@ def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogH
     coordinator waits for the witnesses.
     """
     with storage.writing() as transaction:
-        head, has_pages = load_head(transaction), False
+        head = load_head(transaction)
+        has_pages = False
         transaction.cache, size_before = LabelCache(), transaction.size
         for item in items:
             if isinstance(item, LogPage) and item.origin:
-                head, has_pages = _import_page(transaction, head, item, at), True
+                head = _import_page(transaction, head, item, at)
+                has_pages = True
                 if head.state.root.organization != storage.organization:
                     other_organization = shell_quote(head.state.root.organization)
                     raise _unusable(

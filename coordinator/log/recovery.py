@@ -134,7 +134,8 @@ def rebuild_database(
             kept = replayer.replay([name for name in (*databases, *files) if name not in discarded])
             winner = _choose(kept)
             # An invented organization of the same name must not get to block keys or to mark versions.
-            first, others = _first_policy(winner), replayer.replay(discarded)
+            first = _first_policy(winner)
+            others = replayer.replay(discarded)
             related = [other for other in others if first and _first_policy(other) == first]
             losses = tuple(loss for other in related for loss in _find_losses(other, winner))
             sources = [*{source.name: source for branch in kept for source in branch.sources}.values()]
@@ -216,7 +217,8 @@ def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources
 
     A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
     """
-    origin, in_backups = head.state.policy.log.origin.encode(), set[str]()
+    origin = head.state.policy.log.origin.encode()
+    in_backups = set[str]()
     marks = {name for loss in losses for name in (_ANY_LOSS, loss.release, *loss.keys) if name}
     for source in sources:
         if source.storage is not None:
@@ -245,14 +247,18 @@ class _Replayer:
         organization: str,
         at: datetime,
     ) -> None:
-        self._stack, self._directory, self._at = stack, directory, at
-        self._databases, self._organization = databases, organization
+        self._stack = stack
+        self._directory = directory
+        self._at = at
+        self._databases = databases
+        self._organization = organization
         self.is_damaged = False
         """Whether the current database was ignored, because it is missing or cannot be replayed."""
 
     def replay(self, names: Sequence[Path]) -> list[_Branch]:
         """Return a branch for each different history. There is always one, but its log may be empty."""
-        sources, branches = list[_Source](), list[_Branch]()
+        sources = list[_Source]()
+        branches = list[_Branch]()
         for name in dict.fromkeys(names):
             with self._reading(name):
                 sources.append(self._open(name))
@@ -264,7 +270,8 @@ class _Replayer:
         return branches or [self._new_branch()]
 
     def _open(self, name: Path) -> _Source:
-        storage, read = None, partial(read_transfer_file, str(name))
+        storage = None
+        read = partial(read_transfer_file, str(name))
         if name in self._databases:
             storage = self._stack.enter_context(closing(Storage(self._databases[name], self._organization)))
             _find_head(storage)  # Entries cannot be appended to a database whose head is damaged.

@@ -89,7 +89,8 @@ class HighWaterMark:
         if found := [*filter(None, map(_read_slot, slots))]:
             count, checkpoint = max(found, key=lambda slot: slot[0])
             if count > self._count:  # Otherwise, the checkpoint in memory is at least as new.
-                self._count, self.reached = count, checkpoint
+                self._count = count
+                self.reached = checkpoint
         elif any(slots):
             raise self._unusable(
                 "is damaged",
@@ -100,10 +101,12 @@ class HighWaterMark:
         """Record a checkpoint durably. After a failure, call this again before writing anything else."""
         if checkpoint == self.reached and self._is_written:
             return
-        self.reached, self._is_written = checkpoint, False
+        self.reached = checkpoint
+        self._is_written = False
         if self.file is not None:
             self._write(self.file, _write_slot(self._count + 1, checkpoint))
-        self._count, self._is_written = self._count + 1, True
+        self._count = self._count + 1
+        self._is_written = True
 
     def _write(self, file: Path, slot: bytes) -> None:
         try:
@@ -252,7 +255,9 @@ class RollbackDetector:
 
     def reset_for_new_log(self) -> None:
         """Reset the detector after a new log has started, because the old log's losses no longer matter."""
-        self._lost, self._waiting, self._has_moved = None, None, False
+        self._lost = None
+        self._waiting = None
+        self._has_moved = False
 
     def record_witness_position(self, key_id: str, origin: str | None, size: int) -> None:
         """Record how far a witness says it has read, if the coordinator is waiting for witnesses.
@@ -295,7 +300,8 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
         return []
     # A report is valid only for the location where it was received, so a second restore starts a new wait.
     location = read_location(transaction.connection).encode()
-    answered, excused = transaction.kv_items(ANSWERED), transaction.kv_items(EXCUSED)
+    answered = transaction.kv_items(ANSWERED)
+    excused = transaction.kv_items(EXCUSED)
     unconfirmed = {
         witness.name.rpartition("/")[2]
         for witness in head.state.policy.log.witnesses

@@ -122,7 +122,8 @@ def retire_credentials(transaction: Transaction, members: MemberDirectory, *, at
 
 def _own_key_as_credential(enrollment: Enrollment, members: MemberDirectory) -> EnrollmentCredential:
     """Accept a listed signing key as a credential. An agent key is not enough, as it is easier to steal."""
-    key, state = enrollment.voucher, members.state
+    key = enrollment.voucher
+    state = members.state
     signers = () if state is None else (*state.policy.signers, *state.root.signers)
     if not any(signer.name == enrollment.name and key in signer.keys for signer in signers):
         raise QuorumsealError("enrollment.unauthorized")

@@ -44,7 +44,8 @@ class MemberDirectory:
     """A snapshot of the organization's members, invitations, and pending enrollments."""
 
     def __init__(self, snapshot: MembershipSnapshot, state: LogState | None) -> None:
-        self.snapshot, self.state = snapshot, state
+        self.snapshot = snapshot
+        self.state = state
         self.blocked = frozenset[str]() if state is None else state.blocked
         self._administrators = {signer.name for signer in state.root.signers} if state else set()
         self._keys = defaultdict[str, set[Key]](set)
@@ -149,7 +150,8 @@ class MemberDirectory:
             credential.sponsor, credential.sponsor_key
         ):
             return True
-        previous_keys, has = credential.previous_keys or frozenset(), self.listed.get(credential.name)
+        previous_keys = credential.previous_keys or frozenset()
+        has = self.listed.get(credential.name)
         if has is None:
             return credential.previous_keys is not None
         # Whole keys are compared, because an enrollment may only add second keys to keys that are listed.

@@ -61,8 +61,11 @@ _POLL_SECONDS: Final = 0.4
 
 def take_proposal(sent: Proposal, keys: LogKeys, account: str, batch: Batch) -> None:
     """Add valid signatures to a stored proposal, or store a new proposal that an administrator has signed."""
-    transaction, members, at = batch.transaction, _members_of(batch), batch.state_machine.at
-    state, name = members.state, digest_of(sent.policy_payload)
+    transaction = batch.transaction
+    members = _members_of(batch)
+    at = batch.state_machine.at
+    state = members.state
+    name = digest_of(sent.policy_payload)
     if state is not None and name in state.policy.lineage:
         return  # The policy is already adopted, so this is a retry after a lost response.
     stored = members.snapshot.proposals.get(name)
@@ -109,7 +112,8 @@ def _make_room(transaction: Transaction, members: MemberDirectory, account: str,
 
 def complete_proposals(members: MemberDirectory) -> list[Proposal]:
     """Return the fully signed proposals. Those for a new log come first, since the old log may be stuck."""
-    complete, state = [], members.state
+    complete = []
+    state = members.state
     for stored in sorted(members.snapshot.proposals.values(), key=lambda stored_proposal: stored_proposal.at):
         with suppress(QuorumsealError):
             if _has_enough_signatures(stored.proposal, state) and not awaited_signers(stored.proposal, state):
@@ -154,7 +158,8 @@ def maintain_proposals(transaction: Transaction, members: MemberDirectory, *, at
 
 def _check_again(stored: StoredProposal, state: LogState, transaction: Transaction) -> None:
     """Revalidate a stored proposal if it starts a new log, or if the policy has changed since it arrived."""
-    proposal, policy = stored.proposal, stored.proposal.policy
+    proposal = stored.proposal
+    policy = stored.proposal.policy
     if (policy.log.origin, policy.history) != (state.policy.log.origin, state.policy.lineage):
         check_valid_successor(proposal, state, transaction)
 
@@ -227,7 +232,8 @@ class Membership:
     """A thread-safe view of the members. Methods that take a ``Batch`` must run in the writer thread."""
 
     def __init__(self, writer: Writer) -> None:
-        self._writer, self.organization = writer, writer.storage.organization
+        self._writer = writer
+        self.organization = writer.storage.organization
         self._reading = _DatabaseRead(
             snapshot=MembershipSnapshot(version=None, bootstrap=None, credentials={}, proposals={})
         )
@@ -250,8 +256,11 @@ class Membership:
     @property
     def directory(self) -> MemberDirectory:
         """The member directory, based on the last read of the database and the current policy and blocks."""
-        known, reading, announced = self._cached, self._reading, self._writer.head
-        snapshot, head = reading.snapshot, reading.stored if announced is reading.announced else announced
+        known = self._cached
+        reading = self._reading
+        announced = self._writer.head
+        snapshot = reading.snapshot
+        head = reading.stored if announced is reading.announced else announced
         state = None if head is None else head.state
         if known is None or not known.matches(snapshot, state):
             self._cached = known = MemberDirectory(snapshot, state)
@@ -278,7 +287,8 @@ class Membership:
 
     def adopt(self, batch: Batch) -> None:
         """Adopt a fully signed proposal, if there is one."""
-        before, complete = batch.state_machine.state, complete_proposals(_members_of(batch))
+        before = batch.state_machine.state
+        complete = complete_proposals(_members_of(batch))
         adopt_first_valid(batch.state_machine, complete, self._writer.keys)
         if batch.state_machine.state is not before:
             run_maintenance(batch)

@@ -47,7 +47,8 @@ def set_absent(transaction: Transaction, name: str, *, is_absent: bool) -> None:
 
 def invite(transaction: Transaction, sent: Invitation, *, auditor: bool = False, at: datetime) -> None:
     """Register an invitation, and withdraw earlier invitations for its name. Its secret is never stored."""
-    name, key = check_name(sent.name), Key.of(sent.key.public)
+    name = check_name(sent.name)
+    key = Key.of(sent.key.public)
     withdraw(transaction, name)
 
     # The invitation records the name's current keys, so that it ends if they are replaced or removed.

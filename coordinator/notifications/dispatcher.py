@@ -102,7 +102,9 @@ class ChannelDispatcher:
     """Sends notifications through one channel. Each dispatcher has a thread, so outages are isolated."""
 
     def __init__(self, context: ServiceContext, settings: NotificationSettings, name: str) -> None:
-        self._context, self._settings, self._name = context, settings, name
+        self._context = context
+        self._settings = settings
+        self._name = name
         self._next_check: dict[str, datetime] = {}
         self._retry_delays: dict[str, timedelta] = {}
 
@@ -147,7 +149,8 @@ class ChannelDispatcher:
             return False
         # Each pass has a time limit, so that a backlog cannot delay a new urgent notification. Topics that
         # failed earlier go last, so that they cannot starve the other topics.
-        ends_at, settled = time.monotonic() + WAIT_SECONDS, set()
+        ends_at = time.monotonic() + WAIT_SECONDS
+        settled = set()
         due = sorted(
             filter(self._is_due, (_POLICY, *cursor.watched, _DUTIES)), key=self._retry_delays.__contains__
         )
@@ -230,7 +233,8 @@ class ChannelDispatcher:
         return self._notify_about_release(topic, since)
 
     def _notify_about_policy(self, since: datetime) -> datetime:
-        now, proposals = self._context.now(), self._context.proposals()
+        now = self._context.now()
+        proposals = self._context.proposals()
         with self._context.log() as (state, history):
             notifications = list(draw_policy_events(state, history, proposals, at=now))
         self._send(None, notifications, state, since, now)
@@ -384,7 +388,8 @@ class ChannelDispatcher:
         state: LogState,
         sent: set[bytes],
     ) -> Iterator[Message]:
-        organization, phones = state.root.organization, without_agent(state)
+        organization = state.root.organization
+        phones = without_agent(state)
         reached = sorted(filter(channel.reaches, notification.to & recipients(state)))
         unsent = [name for name in reached if _marks(notification, name)[1] not in sent]
         for names in channel.group(unsent):

@@ -75,7 +75,9 @@ class ReleaseEvents:
         export: ExportRecord | None,
     ) -> None:
         self._export = export
-        self._record, self._state, self._history = record, state, history
+        self._record = record
+        self._state = state
+        self._history = history
         self._ceremonies = {ceremony.request.digest: ceremony for ceremony in ceremonies}
         self._main = record.request(record.main_request)
         self._ceremony = self._ceremonies[record.main_request]
@@ -114,7 +116,8 @@ class ReleaseEvents:
 
         The result can include notifications that were already sent or are not yet due.
         """
-        record, verdict = self._record, self._record.verdict
+        record = self._record
+        verdict = self._record.verdict
         if verdict.validity is Validity.UNLISTED:
             pass  # A new log can retire thousands of releases, and everyone is told about the new log.
         elif record.is_stopped:
@@ -178,7 +181,8 @@ class ReleaseEvents:
         return replace(notice, about=first_veto.digest, to=everybody(self._state))
 
     def _stopped_notice(self) -> Notification:
-        verdict, since = self._record.verdict, self._find_stop_time()
+        verdict = self._record.verdict
+        since = self._find_stop_time()
         stale = stale_signatures_text(self._record, self._state.policy)
         advice = [_STATUS_ADVICE, *filter(None, [stale])]
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
@@ -190,7 +194,8 @@ class ReleaseEvents:
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
             at = latest_round(since, verdict.until, at=self._record.as_of)
-            about, paragraphs = f"{notice.about} {verdict.until}", (*notice.paragraphs, outlook)
+            about = f"{notice.about} {verdict.until}"
+            paragraphs = (*notice.paragraphs, outlook)
             return replace(notice, about=about, round=str(at), at=at, paragraphs=paragraphs)
         return notice
 
@@ -218,7 +223,8 @@ class ReleaseEvents:
             yield replace(notice, to=notice.to.union(step.signers), command=command_text(step, self._record))
 
     def _draw_approved(self) -> Iterator[Notification]:
-        record, main = self._record, self._main
+        record = self._record
+        main = self._main
         is_in_doubt = has_unfinished_stop(self._ceremony.request, self._state, self._history, at=record.as_of)
         since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
         committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
@@ -279,24 +285,34 @@ class ReleaseEvents:
 
     def _draw_deliveries(self) -> Iterator[Notification]:
         """Yield the results of deliveries. Nobody has to act on a failure that will be retried."""
-        record, name = self._record, self._name
+        record = self._record
+        name = self._name
         go_aheads = self._ceremony.declarations(GoAhead)
         asked = frozenset({self._main.requester, *(go_ahead.signer for go_ahead in go_aheads)})
         for delivery in record.deliveries:
-            target, to = delivery.target, asked
+            target = delivery.target
+            to = asked
             # The publisher's date identifies a result even after a ratification becomes the main request.
-            about, at = f"{target} {delivery.at}", delivery.at + MIN_APPROVED_TIME
+            about = f"{target} {delivery.at}"
+            at = delivery.at + MIN_APPROVED_TIME
             advice = f"The command's output is in ~/.quorumseal/publish/{target}/output.log on the publisher."
             if delivery.state is DeliveryState.DELIVERED and not record.is_stopped:
-                kind, subject, advice = "delivered", f"Reported as delivered to {target}: {name}", ""
+                kind = "delivered"
+                subject = f"Reported as delivered to {target}: {name}"
+                advice = ""
             elif delivery.state is DeliveryState.REFUSED:
-                kind, subject = "delivery-refused", f"Delivery to {target} refused: {name}"
+                kind = "delivery-refused"
+                subject = f"Delivery to {target} refused: {name}"
             elif delivery.reason is DeliveryReason.ATTEMPTS:
-                kind, subject = "delivery-failed", f"Delivery to {target} failed: {name}"
+                kind = "delivery-failed"
+                subject = f"Delivery to {target} failed: {name}"
                 at = record.as_of
             elif delivery.state is DeliveryState.NOT_WITHDRAWN:
-                kind, subject = "not-withdrawn", f"Revoked, but not withdrawn from {target}: {name}"
-                to, at, advice = everybody(self._state), record.as_of, ""
+                kind = "not-withdrawn"
+                subject = f"Revoked, but not withdrawn from {target}: {name}"
+                to = everybody(self._state)
+                at = record.as_of
+                advice = ""
                 about = f"{record.main_request} {target}"
             else:
                 continue

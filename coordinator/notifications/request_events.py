@@ -66,11 +66,16 @@ class RequestEvents:
         ceremonies: Mapping[str, CeremonyState],
         state: LogState,
     ) -> None:
-        self._ceremonies, ceremony = ceremonies, ceremonies[request.digest]
+        self._ceremonies = ceremonies
+        ceremony = ceremonies[request.digest]
         self._regular = record.request(request.escalates) if request.escalates else None
         self._emergencies = [other for other in record.requests if other.escalates == request.digest]
-        self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
-        self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
+        self._record = record
+        self._request = request
+        self._ceremony = ceremony
+        self._state = state
+        self._name = f"{record.product} {record.version}"
+        self._asked_at = ceremony.chain[0].entry.at
 
     def draw(self, *, is_abandoned: bool) -> Iterator[Notification]:
         """Yield the notifications for this request.
@@ -163,7 +168,8 @@ class RequestEvents:
         return not invitation.to <= informed
 
     def _invite(self, name: str) -> Notification:
-        request, now = self._request, self._record.as_of
+        request = self._request
+        now = self._record.as_of
         round_at = latest_round(self._asked_at, request.deadline, at=now)
         roles = [
             role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
@@ -243,7 +249,8 @@ class RequestEvents:
             yield f"It will not be published to {names_text(others, 'or')} without further action."
 
     def _break_glass_alert(self, to: frozenset[str], kind: str, predicate: str, *advice: str) -> Notification:
-        request, until = self._request, self._ceremony.ceremony.until
+        request = self._request
+        until = self._ceremony.ceremony.until
         intro = f"{self._requester()} requested an emergency release of {self._name} without the full quorum."
         expiry = (f"The release would expire on {time_text(until)}, unless it is ratified.",) if until else ()
         return Notification(
@@ -280,7 +287,8 @@ class RequestEvents:
         subject = ended_headline(self._record, request)
         is_emergency = request.action is Action.BREAK_GLASS
         if any(_have_failed_together(emergency, request) for emergency in self._emergencies):
-            is_emergency, line = True, f"{line} Its emergency release will not take place."
+            is_emergency = True
+            line = f"{line} Its emergency release will not take place."
         elif self._is_overtaken():
             subject = f"Break-glass is no longer needed for {self._name}"
             line = f"{subject} because it has all regular approvals."
@@ -337,7 +345,8 @@ class RequestEvents:
         A phone cannot approve an emergency, and a veto of the regular request ends both. Whoever has that
         veto therefore gets a link to the regular request.
         """
-        vetoers, regular = set[str](), self._regular
+        vetoers = set[str]()
+        regular = self._regular
         if regular and regular.is_open and (rule := self._ceremonies[regular.digest].ceremony.rule):
             vetoers = {signer.name for signer in self._state.policy.signers if signer.roles & rule.veto}
         return {

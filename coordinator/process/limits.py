@@ -69,7 +69,8 @@ class CpuBudget:
     def __init__(
         self, elapsed: Callable[[], float] = time.monotonic, *, share: float = CPU_SHARE_PER_CALLER
     ) -> None:
-        self._elapsed, self._share = elapsed, share
+        self._elapsed = elapsed
+        self._share = share
         self._debt_ends_at = float("-inf")
         """The monotonic time at which the caller will have waited off all the CPU time that it used."""
         self._charging = threading.Lock()

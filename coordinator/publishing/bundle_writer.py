@@ -141,7 +141,8 @@ class BundleWriter:
         self, writer: Writer, directories: Sequence[Path], bucket: BucketSettings | None = None
     ) -> None:
         self._writer = writer
-        self._statuses, self.service_store = StatusSigner(writer), ServiceStore(writer)
+        self._statuses = StatusSigner(writer)
+        self.service_store = ServiceStore(writer)
         self._syncs = [
             DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
         ]
@@ -190,11 +191,15 @@ class BundleWriter:
         head, status = self._statuses.find_status()
         if head is None or status is None:
             raise QuorumsealError("status.missing")
-        name, bundle, raw_signatures, delay = "", b"", b"", None
+        name = ""
+        bundle = b""
+        raw_signatures = b""
+        delay = None
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
                 ceremony = load_ceremony(transaction, request)
-                name, bundle = bundle_name(ceremony), write_bundle(ceremony, transaction)
+                name = bundle_name(ceremony)
+                bundle = write_bundle(ceremony, transaction)
                 is_valid = ceremony.request.action.releases and (
                     validity_of(ceremony, head.state, transaction, at=self._writer.clock.now()).condition
                     is Validity.GOOD
@@ -225,16 +230,20 @@ class DirectorySync:
     def __init__(
         self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory | PublishBucket
     ) -> None:
-        self._writer, self._statuses, self._directory = writer, statuses, directory
+        self._writer = writer
+        self._statuses = statuses
+        self._directory = directory
         self.worker = Worker(f"bundle writer for {directory.path}", self._work)
         self.obstacle: UserFacingError | None = None
         self._state: LogState | None = None
         self._reached = 0
-        self._moved, self._signatures_lock = threading.Condition(), threading.Lock()
+        self._moved = threading.Condition()
+        self._signatures_lock = threading.Lock()
 
     def wake(self, head: LogHead) -> None:
         """Wake the worker only if the published files change, since a needless pass delays the next one."""
-        before, self._state = self._state, head.state
+        before = self._state
+        self._state = head.state
         if before is None or changes_publication(before, head.state):
             self.worker.wake()
 
@@ -271,12 +280,15 @@ class DirectorySync:
             return 1.0
         began = time.thread_time()
         try:
-            reached, obstacle = self._publish(), self._statuses.omission
+            reached = self._publish()
+            obstacle = self._statuses.omission
         except UserFacingError as error:
-            reached, obstacle = self._reached, error
+            reached = self._reached
+            obstacle = error
         is_new = obstacle is not None and self.obstacle is None
         with self._moved:
-            self._reached, self.obstacle = reached, obstacle
+            self._reached = reached
+            self.obstacle = obstacle
             self._moved.notify_all()
         self.worker.rest(_REST_FACTOR * (time.thread_time() - began))
         if obstacle is not None and is_new:

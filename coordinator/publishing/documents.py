@@ -57,7 +57,8 @@ class StatusSigner:
             # Signing a rolled-back log with a fresh date would hide any revocations that the log has lost.
             if error := self._writer.find_reason_not_to_sign():
                 raise error
-            at, state = self._date_for(head), head.state
+            at = self._date_for(head)
+            state = head.state
             inputs = state.policy.digest, state.witness_state.head, state.cosignatures.proving
             if self._signed is not None:
                 signed_inputs, signed_at, status = self._signed
@@ -68,7 +69,8 @@ class StatusSigner:
 
     def _date_for(self, head: LogHead) -> datetime:
         """Choose the status file's date. Verifiers reject future dates, so avoid an unconfirmed clock."""
-        now, newest = self._writer.clock.now(), head.state.witness_state.at
+        now = self._writer.clock.now()
+        newest = head.state.witness_state.at
         shortest, longest = _PLAUSIBLE_SILENCE
         return now if self._writer.clock.is_confirmed or shortest < now - newest <= longest else newest
 
@@ -112,10 +114,13 @@ class _CommitCache:
 
     def move_to(self, transaction: Transaction, first: int) -> None:
         if first != self._first or transaction.size < self._size:
-            self._commits, self._first, self._size = [], first, 0
+            self._commits = []
+            self._first = first
+            self._size = 0
         found = transaction.find(index_keys.COMMITS, newest=transaction.size - self._size)
         self._commits += (stored for stored in found if stored.position >= self._size)
-        self._transaction, self._size = transaction, transaction.size
+        self._transaction = transaction
+        self._size = transaction.size
 
     def find(
         self, label: str, *, newest: int | None = None, before: int | None = None

@@ -52,7 +52,8 @@ def scans_since(position: int, state: LogState, history: LogHistory) -> Iterator
         for ceremony in witnessed_since(history, position):
             yield Scan(label=index_keys.released(ceremony.request.product, ceremony.request.version))
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
-        old, new = LoggedPolicy.of(before).policy, state.policy
+        old = LoggedPolicy.of(before).policy
+        new = state.policy
         # A revoked key's signatures still count up to its ``good_until`` (V4).
         changed = {*old.revoked_keys} ^ {*new.revoked_keys}
         heads = (history.find(index_keys.head(key.good_until), newest=1) for key in changed)
@@ -79,7 +80,8 @@ def read_page(
     scans.sort(key=lambda scan: (scan.label == index_keys.COMMITS, -scan.after))
     if len(scans) > MAX_BACKLOG_ITEMS:
         scans[MAX_BACKLOG_ITEMS:] = [Scan()]
-    releases, visits = dict[int, str](), count()
+    releases = dict[int, str]()
+    visits = count()
     while scans and (not is_busy or scans[0] in new):
         scan = scans.pop(0)
         for commit in find_backward(history, scan.label, after=scan.after, before=scan.before):

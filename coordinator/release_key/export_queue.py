@@ -53,7 +53,8 @@ class ReleaseExporter:
     """
 
     def __init__(self, context: ServiceContext, make: Callable[[CeremonyState], Mapping[str, bytes]]) -> None:
-        self._context, self._make = context, make
+        self._context = context
+        self._make = make
         self._retries: dict[str, tuple[float, float]] = {}
         """The next retry time and backoff delay of each release, so one failure does not block the rest."""
         self.acceptances: frozenset[str] = frozenset()

@@ -41,7 +41,8 @@ class HolderMailboxes:
     def __init__(self) -> None:
         self.has_returned = Event()
         """Set when a holder polls after an absence, so that waiting releases are tried again at once."""
-        self._changed, self._started_at = Condition(), time.monotonic()
+        self._changed = Condition()
+        self._started_at = time.monotonic()
         self._mailboxes: dict[str, _Mailbox] = {}
 
     def poll(self, agent: str, request: wire.PollSigningTaskRequest) -> "Future[wire.SigningTask]":
@@ -51,9 +52,11 @@ class HolderMailboxes:
             if not self._is_running(mailbox):
                 self.has_returned.set()
             if mailbox.task is not None and request.reply.task_id == mailbox.task.id:
-                mailbox.task, mailbox.reply = None, request.reply
+                mailbox.task = None
+                mailbox.reply = request.reply
                 self._changed.notify_all()
-            mailbox.polled_at, mailbox.acceptance = time.monotonic(), request.acceptance
+            mailbox.polled_at = time.monotonic()
+            mailbox.acceptance = request.acceptance
             mailbox.poll = Future()
             mailbox.deliver()
             return mailbox.poll
@@ -75,7 +78,8 @@ class HolderMailboxes:
             mailboxes = {name: self._mailbox(agent) for name, agent in agents.items()}
             running = {name: mailbox for name, mailbox in mailboxes.items() if self._is_running(mailbox)}
             for mailbox in running.values():
-                mailbox.task, mailbox.reply = task, None
+                mailbox.task = task
+                mailbox.reply = None
                 mailbox.deliver()
             self._changed.wait_for(lambda: not any(box.task for box in running.values()), MAX_REPLY_SECONDS)
             replies = {name: mailbox.reply for name, mailbox in running.items() if mailbox.reply is not None}

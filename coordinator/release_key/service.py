@@ -30,7 +30,8 @@ _PAUSE_SECONDS: Final = 1.0
 
 def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Send policy updates to signing hosts, and publish the releases' signatures, until ``stop`` is set."""
-    signer, sender = ThresholdSigner(context), PolicySender(context)
+    signer = ThresholdSigner(context)
+    sender = PolicySender(context)
     context.release_keys = ReleaseKeyCalls(
         poll=signer.mailboxes.poll, find_status=partial(_find_status, context, sender)
     )

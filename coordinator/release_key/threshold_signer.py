@@ -35,7 +35,8 @@ class ThresholdSigner:
     """Obtains the signatures of threshold keys. Only one thread may sign, but any thread may read."""
 
     def __init__(self, context: ServiceContext) -> None:
-        self.mailboxes, self._context = HolderMailboxes(), context
+        self.mailboxes = HolderMailboxes()
+        self._context = context
         self._products: set[str] = set()
         """Every product that has had a key, so that the error about a key is cleared when it is removed."""
         self._certify_after: tuple[frozenset[str], float] = frozenset(), 0.0
@@ -52,13 +53,15 @@ class ThresholdSigner:
 
     def certify_keys(self, state: LogState) -> None:
         """Have each new key sign its OpenPGP certificate, which is one of the public key files."""
-        acceptances, (before, retry_at) = self.acceptances(state), self._certify_after
+        acceptances = self.acceptances(state)
+        (before, retry_at) = self._certify_after
         if acceptances == before and time.monotonic() < retry_at:
             return
         self._products.update(keys := threshold_keys_of(state.policy))
         for product in self._products:
             with reporting(self._context, CERTIFICATES, product):
-                key, public = keys.get(product), find_release_key(state.policy, product)
+                key = keys.get(product)
+                public = find_release_key(state.policy, product)
                 if key and public and self._context.get_value(CERTIFICATES, key.key) is None:
                     message = certificate_message(state.root.organization, public)
                     signatures = self.sign(state, key, public, "", [message])
@@ -104,7 +107,8 @@ class ThresholdSigner:
         check: Callable[[bytes], object],
     ) -> dict[int, bytes]:
         """Run one round, and return the holders' checked values by participant number, in that order."""
-        replies, reasons = self.mailboxes.ask(agents, task), dict.fromkeys(agents, HolderReason.NOT_RUNNING)
+        replies = self.mailboxes.ask(agents, task)
+        reasons = dict.fromkeys(agents, HolderReason.NOT_RUNNING)
         for name, reply in replies.items():
             reasons[name] = HolderReason.read(reply.refusal) if reply.refusal else HolderReason.INVALID
             with suppress(QuorumsealError):

@@ -35,7 +35,8 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
 
 def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
     """Return whether a pending proposal would start a new log with one of this coordinator's keys."""
-    own, pending = settings.public_log_keys(), read_pending(transaction, state, at=datetime.now(UTC))
+    own = settings.public_log_keys()
+    pending = read_pending(transaction, state, at=datetime.now(UTC))
     logs = (proposal.policy.log for proposal in pending.proposals)
     return any(log.origin != state.policy.log.origin and log.key in own for log in logs)
 

@@ -211,7 +211,8 @@ class Metrics(Collector):
     """Collects the coordinator's gauges, its histograms, and the standard process metrics."""
 
     def __init__(self, read: Callable[[], MetricsSnapshot]) -> None:
-        self._read, self._registry = read, CollectorRegistry()
+        self._read = read
+        self._registry = CollectorRegistry()
         for collector in (self, *COUNTED):
             self._registry.register(collector)
         ProcessCollector(registry=self._registry)

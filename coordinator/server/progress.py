@@ -94,9 +94,11 @@ class ProgressMonitor:
     """
 
     def __init__(self, writer: Writer, settings: CoordinatorSettings) -> None:
-        self._writer, self._settings = writer, settings
+        self._writer = writer
+        self._settings = settings
         self.latest, self.worker = Progress(), Worker("progress monitor", self._work)
-        self._position, self._awaited = 0, set[str]()
+        self._position = 0
+        self._awaited = set[str]()
 
     def _work(self) -> float:
         if not self._writer.is_serving or (head := self._writer.head) is None:
@@ -122,7 +124,8 @@ class ProgressMonitor:
 
     def _read_new_commits(self, state: LogState, history: LogHistory, at: datetime) -> None:
         if state.size < self._position:  # The database was rolled back.
-            self._position, self._awaited = 0, set()
+            self._position = 0
+            self._awaited = set()
         for commit in history.find(index_keys.COMMITS, newest=min(state.size - self._position, _MAX_COMMITS)):
             if commit.position >= self._position and at - commit.entry.at < MAX_REQUEST_AGE:
                 ceremony = load_ceremony(history, commit.entry.ceremony or "")
@@ -177,7 +180,8 @@ class ProgressMonitor:
 
         if any(found in STILL_AT_TARGET for found in _states_after_revocations(state, history, at)):
             reason = "A release that was revoked more than an hour ago may still be at one of its targets"
-            next_step, command = "To find it, ask a member to run:", "quorumseal audit query deliveries"
+            next_step = "To find it, ask a member to run:"
+            command = "quorumseal audit query deliveries"
             yield UserFacingError("health.not_withdrawn", reason, next_step, command=command)
 
     def _examine_disks(self) -> Iterator[_Gauge | UserFacingError]:

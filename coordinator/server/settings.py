@@ -193,7 +193,8 @@ class CoordinatorSettings(Frozen):
             return read(self.source_of(log_key))
         except UserFacingError as error:
             if error.code == "key.second_key":
-                error.next_step, error.command = next_step, command
+                error.next_step = next_step
+                error.command = command
             raise
 
     def open_log_key(self, log_key: str) -> PrivateKey:

@@ -54,9 +54,13 @@ class ServiceContext:
     """
 
     def __init__(self, writer: Writer, bundle_writer: BundleWriter, settings_file: Path) -> None:
-        self.settings_file, self._writer, self._store = settings_file, writer, bundle_writer.service_store
-        self._grown, self._local = threading.Condition(), threading.local()
-        self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
+        self.settings_file = settings_file
+        self._writer = writer
+        self._store = bundle_writer.service_store
+        self._grown = threading.Condition()
+        self._local = threading.local()
+        self.published = bundle_writer.get_published
+        self.has_published = bundle_writer.has_published
         self.put_value = self._store.put_value
         self.publish_signatures = bundle_writer.publish_signatures
         self.release_keys: ReleaseKeyCalls | None = None
@@ -83,7 +87,8 @@ class ServiceContext:
         with self._writer.storage.reading() as transaction:
             if (head := load_head(transaction)) is None:
                 raise QuorumsealError("coordinator.not_set_up")
-            outer, self._local.reading = getattr(self._local, "reading", None), transaction
+            outer = getattr(self._local, "reading", None)
+            self._local.reading = transaction
             try:
                 yield head.state, transaction
             finally:
@@ -123,7 +128,8 @@ class ServiceContext:
     def check_invitation(self, key_id: str) -> None:
         """Raise an error unless the invitation with this key ID can still be used to enroll a passkey."""
         with self._writer.storage.reading() as transaction:
-            snapshot, head = load_membership(transaction), self._writer.head
+            snapshot = load_membership(transaction)
+            head = self._writer.head
         invitation = snapshot.credentials.get(key_id)
         if invitation is None or invitation.page is None:
             raise QuorumsealError("enrollment.unauthorized")

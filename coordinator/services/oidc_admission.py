@@ -81,7 +81,8 @@ class JobResumer:
     """Follows the log, and repeats interrupted job requests once after each policy change or restart."""
 
     def __init__(self, context: ServiceContext, key: PrivateKey) -> None:
-        self._context, self._key = context, key
+        self._context = context
+        self._key = key
         self._position = 0
 
     def follow(self, stop: threading.Event) -> None:
@@ -169,7 +170,8 @@ class OidcAdmission:
     """Authenticates a CI job by its token, and only then parses and submits the job's request."""
 
     def __init__(self, context: ServiceContext, key: PrivateKey) -> None:
-        self._context, self._key = context, key
+        self._context = context
+        self._key = key
         self._fetches: dict[str, tuple[datetime, asyncio.Task[IssuerKeys]]] = {}
         self._submit_lock = threading.Lock()
 
@@ -177,8 +179,11 @@ class OidcAdmission:
         """Check a header of the form ``Job PRODUCT@VERSION TOKEN``, and return the authenticated job."""
         if not (parts := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
             raise QuorumsealError("caller.token")
-        product, version, token = check_name(parts[1]), check_version(parts[2]), parts[3].encode()
-        settings, organization = require_readable(state.settings), state.root.organization
+        product = check_name(parts[1])
+        version = check_version(parts[2])
+        token = parts[3].encode()
+        settings = require_readable(state.settings)
+        organization = state.root.organization
         keys = await self._fetch_keys(find_job(settings, product).issuer)
         push = open_token(token, keys, settings, organization, product, version, at=self._context.now())
         start = partial(self._start, (product, version), token, keys, state)
@@ -240,7 +245,8 @@ class OidcAdmission:
         with self._context.log() as (state, history):
             ceremonies = ceremonies_of(history, params.product, params.version)
             machines = require_readable(state.settings).job_machines
-        existing, is_logged = None, False
+        existing = None
+        is_logged = False
         for ceremony in (ceremony for ceremony in ceremonies if ceremony.request.signer in machines):
             evidence = require_readable(ceremony.notes).evidence
             token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]

@@ -48,7 +48,8 @@ class Engines:
     """The read pool and the write pool for one database."""
 
     def __init__(self, database: str) -> None:
-        self.url, self.file = read_url(database), file_of(database)
+        self.url = read_url(database)
+        self.file = file_of(database)
         self.postgresql = self.file is None
         self.connections = PostgresConnections(self.url)
         if self.file is None:
@@ -116,9 +117,11 @@ class Engines:
                 raise CannotWriteError("another PostgreSQL session has locked the log", next_step) from error
             if isinstance(error, _UNAVAILABLE) or sqlstate == _READ_ONLY:
                 raise CannotWriteError(reason) from error
-            next_step, command = "Check the database's log for details.", ""
+            next_step = "Check the database's log for details."
+            command = ""
             if getattr(original, "sqlite_errorcode", None) in _DAMAGED:
-                next_step, command = "Stop the coordinator, and restore the database:", RESTORE
+                next_step = "Stop the coordinator, and restore the database:"
+                command = RESTORE
             raise StorageFailedError(
                 "coordinator.storage", f"the database reported an error: {reason}", next_step, command=command
             ) from error

@@ -67,7 +67,8 @@ class SqliteWriterLock:
     """
 
     def __init__(self, engines: Engines, file: Path) -> None:
-        self._engines, self._file = engines, file
+        self._engines = engines
+        self._file = file
         self._lock: int | None = None
 
     @property
@@ -106,7 +107,8 @@ class PostgresWriterLock:
     """
 
     def __init__(self, engines: Engines, clock: LogClock) -> None:
-        self._engines, self._clock = engines, clock
+        self._engines = engines
+        self._clock = clock
         self._lock_engine = engines.connections.engine(
             _LOCK_TIMEOUTS, poolclass=NullPool, isolation_level="READ COMMITTED"
         )
@@ -153,7 +155,8 @@ class PostgresWriterLock:
                     if connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK))):
                         token = secrets.randbits(63)
                         connection.execute(select(func.pg_advisory_xact_lock(token)))
-                        self._heartbeat_at, self._expires_at = -math.inf, math.inf
+                        self._heartbeat_at = -math.inf
+                        self._expires_at = math.inf
                         # Reconnect, so that the first transaction checks the lock on the current primary.
                         self._work_engine.dispose()
                         self._token = token
@@ -180,7 +183,8 @@ class PostgresWriterLock:
                 # If replication has just become synchronous, even the first heartbeat may fail.
                 self._expires_at = min(self._expires_at, now + GIVE_UP_SECONDS)
                 force_replication(connection)
-        self._heartbeat_at, self._expires_at = now, (now + GIVE_UP_SECONDS if synchronous else math.inf)
+        self._heartbeat_at = now
+        self._expires_at = now + GIVE_UP_SECONDS if synchronous else math.inf
 
     @contextmanager
     def begin_as_standby(self) -> Iterator[Connection]:
@@ -200,7 +204,9 @@ class PostgresWriterLock:
 
     def release(self) -> None:
         """Release the writer lock by closing the connection that holds it."""
-        connection, self._lock_connection, self._token = self._lock_connection, None, None
+        connection = self._lock_connection
+        self._lock_connection = None
+        self._token = None
         if connection is not None:
             connection.invalidate()  # Unlike a rollback, this neither fails nor waits if the server is gone.
             connection.close()

@@ -70,8 +70,10 @@ def find_file(path: str) -> UnhashedFile:
 
 def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[ArtifactFile, ...]:
     """Compute the SHA-256 hash of every file, reporting the bytes read and the total to ``progress``."""
-    total, done = sum(file.size for file in found), 0
-    files, buffer = [], memoryview(bytearray(_CHUNK_BYTES))
+    total = sum(file.size for file in found)
+    done = 0
+    files = []
+    buffer = memoryview(bytearray(_CHUNK_BYTES))
     try:
         for unhashed_file in found:
             in_directory, digest = unhashed_file.name_in_directory is not None, hashlib.sha256()

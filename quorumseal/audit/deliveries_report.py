@@ -38,7 +38,9 @@ def _results(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
         if receipt.outcome is DeliveryOutcome.STARTED:
             started[receipt.target] = receipt
             continue
-        start, severity, message = started.pop(receipt.target, receipt), Severity.CLAIM, receipt_text(receipt)
+        start = started.pop(receipt.target, receipt)
+        severity = Severity.CLAIM
+        message = receipt_text(receipt)
         # An honest publisher can log "started" just after a revocation, but it then checks and refuses.
         # A failure without a start happened during the download, before the target was contacted.
         has_run = receipt.outcome is DeliveryOutcome.FAILED and start is not receipt
@@ -55,7 +57,8 @@ def _results(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
 
 def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) -> bool:
     """Return whether the log already showed the release as revoked or on hold when it recorded a receipt."""
-    request, (logged,) = ceremony.request, audit.store.find(index_keys.statement(receipt.digest))
+    request = ceremony.request
+    (logged,) = audit.store.find(index_keys.statement(receipt.digest))
     stops = audit.store.find(index_keys.revocations(request.product))
     later = {stop.entry.digest for stop in stops if stop.position > logged.position}
     outcomes = revocations_of(audit.state, audit.store, request.product)
@@ -72,7 +75,8 @@ def _was_vetoed(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) ->
 
 
 def _not_withdrawn(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
-    request, store = ceremony.request, audit.store
+    request = ceremony.request
+    store = audit.store
     stops = applicable_revocations(request, revocations_of(audit.state, store, request.product), at=audit.at)
     if not (revoked := {stop.commit for stop in stops if stop.revocation and stop.revocation.until is None}):
         return

@@ -44,10 +44,12 @@ def list_missing(audit: AuditScope) -> Iterator[AuditRow]:
         if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
             continue
         if reference.content is AttachmentKind.FINDINGS:
-            severity, noun = Severity.CRITICAL, "findings"
+            severity = Severity.CRITICAL
+            noun = "findings"
             is_missing = MISSING_FINDINGS in findings_of(reference, audit)
         else:
-            severity, noun = Severity.WARNING, "comments"
+            severity = Severity.WARNING
+            noun = "comments"
             is_missing = not audit.attachments([reference.digest or ""])
         if is_missing:
             subject = find_request(reference.request, audit.store) or vetoes.get(reference.digest)

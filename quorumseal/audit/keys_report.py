@@ -76,10 +76,12 @@ def _find_incidents(audit: AuditScope) -> dict[str, KeyIncident]:
             )
     previous = None
     for adopted in audit.policies():
-        old, previous = previous, adopted.policy
+        old = previous
+        previous = adopted.policy
         # A recovery keeps the blocks of a discarded history, but not their votes.
         for key in sorted(blocks_of(adopted.policy)):
-            owner, unblocked_at = audit.owner_of(key), _find_unblock_time(key, audit)
+            owner = audit.owner_of(key)
+            unblocked_at = _find_unblock_time(key, audit)
             first = KeyIncident(owner=owner, requested_at=adopted.entry.at, unblocked_at=unblocked_at)
             incident = incidents.get(key, first)
             incidents[key] = replace(incident, blocked_at=incident.blocked_at or adopted.entry.at)
@@ -133,7 +135,8 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditS
         "Reapproved": reapproved,
         "Neither reapproved nor revoked": invalid,
     }
-    reason, last_good = audit.text(incident.reason), _find_last_good(incident, audit)
+    reason = audit.text(incident.reason)
+    last_good = _find_last_good(incident, audit)
     counts = "None of the key's signatures are valid"
     if keys <= offline_key_ids(audit.policies()):
         counts = "This offline key could sign only policy changes, and those changes remain valid"

@@ -46,12 +46,15 @@ _REPORTED_SEPARATELY: Final = frozenset({"log", "key_unblocked"})
 
 def list_policies(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each policy, with its changes. A policy that relaxes a control is an exception."""
-    old, former, targets = None, set[str](), set[Target]()
+    old = None
+    former = set[str]()
+    targets = set[Target]()
     last_holders: dict[str, frozenset[str]] = {}
     for new in audit.policies():
         if isinstance(settings := settings_of(new.policy), PolicySettings):
             targets.update(settings.targets or ())
-        relaxed, routine = list[str](), list[str]()
+        relaxed = list[str]()
+        routine = list[str]()
         what = "changed the policy"
         if old is not None:
             for change in compare_policies(old.root, old.policy, new.root, new.policy, audit.owners):
@@ -79,7 +82,8 @@ def _describe(
     logged: LoggedPolicy, what: str, relaxed: tuple[str, ...], routine: tuple[str, ...]
 ) -> AuditRow:
     """Build the row for a policy. ``what`` says what its signers did, if they relaxed no control."""
-    signers, also = signers_of(logged), "Also: " if relaxed else ""
+    signers = signers_of(logged)
+    also = "Also: " if relaxed else ""
     return AuditRow(
         at=logged.entry.at,
         severity=Severity.WARNING if relaxed else Severity.FACT,
@@ -162,7 +166,8 @@ def list_weak_keys(audit: AuditScope) -> Iterator[AuditRow]:
 
     Every policy that was active during the period counts. A row has the time of the first such policy.
     """
-    policies, reported = [*audit.policies()], set[str]()
+    policies = [*audit.policies()]
+    reported = set[str]()
     for logged, successor in zip_longest(policies, policies[1:]):
         is_active = audit.period.overlaps(logged.entry.at, successor.entry.at if successor else None)
         for weak in find_weak_keys(logged.policy) if is_active else ():

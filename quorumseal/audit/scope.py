@@ -110,7 +110,8 @@ class AuditScope(ABC):
         """Maps the ID of every key that a policy has ever listed to the owner's name and the public key."""
         found: dict[str, tuple[str, Key]] = {}
         for logged in self.policies():
-            policy, signers = logged.policy, (*logged.policy.signers, *logged.root.signers)
+            policy = logged.policy
+            signers = (*logged.policy.signers, *logged.root.signers)
             held = [
                 *((signer.name, key) for signer in signers for key in signer.keys),
                 *((key.name, key.key) for key in agent_keys_of(policy)),

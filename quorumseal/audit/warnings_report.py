@@ -41,7 +41,8 @@ def _list_warnings(audit: AuditScope) -> Iterator[AuditRow]:
     overruled = {(row.cells["release"], row.at) for row in retries}
     emergencies = {row.cells["release"] for row in retries if row.cells["action"] == Action.BREAK_GLASS}
     for ceremony in audit.load(_find_warned(audit)):
-        attached, approvals = audit.attached(ceremony), approvals_of(ceremony)
+        attached = audit.attached(ceremony)
+        approvals = approvals_of(ceremony)
         shown, unknown = _read_findings(approvals, attached)
         if not (seen := [shared for shared in shown if shared.finding.is_warning]) and not unknown:
             continue  # Only a signer who rejected the request saw a warning.
@@ -174,6 +175,7 @@ def _describe_unknown(names: Sequence[str]) -> tuple[str, ...]:
 
 
 def _quote(shared: SharedFinding, lead: str, audit: AuditScope) -> str:
-    finding, who = shared.finding, names_text(shared.signed_by, limit=len(shared.signed_by))
+    finding = shared.finding
+    who = names_text(shared.signed_by, limit=len(shared.signed_by))
     excerpt = (*finding.excerpt, finding.more_text) if audit.shows_excerpts else ()
     return "\n".join([f"{lead} {who}, {finding.code}: {finding.message}", *excerpt]).rstrip("\n")

@@ -106,8 +106,10 @@ class _Smtp(smtplib.SMTP):
 
 
 def _write_email(message: Message, sender: str, mailbox: str, at: datetime) -> EmailMessage:
-    mail, domain = EmailMessage(policy=_UNFOLDED), sender.rpartition("@")[2]
-    mail["From"], mail["To"] = sender, mailbox
+    mail = EmailMessage(policy=_UNFOLDED)
+    domain = sender.rpartition("@")[2]
+    mail["From"] = sender
+    mail["To"] = mailbox
     mail["Subject"] = message.subject  # There is no prefix, because a lock screen shows about 60 characters.
     mail["Date"] = format_datetime(at)
     mail["Message-ID"] = f"<{message.id}@{domain}>"

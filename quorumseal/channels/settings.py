@@ -104,7 +104,8 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
 
 
 def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> EmailChannel:
-    server, security = MAIL_SERVER.fullmatch(fields.text("server")), fields.choice("security", SmtpSecurity)
+    server = MAIL_SERVER.fullmatch(fields.text("server"))
+    security = fields.choice("security", SmtpSecurity)
     if server is None or not 0 < int(server[2]) < 1 << 16:
         raise fields.invalid_field("server", "HOST:PORT")
     login = (

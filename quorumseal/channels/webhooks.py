@@ -70,7 +70,8 @@ class WebhookChannel(_Hook):
         return [(name,) for name in names]
 
     def send(self, message: Message, *, at: datetime) -> None:
-        body, timestamp = _write_event(message), str(int(at.timestamp()))
+        body = _write_event(message)
+        timestamp = str(int(at.timestamp()))
         signed = f"{message.id}.{timestamp}.".encode() + body
         macs = (hmac.digest(secret, signed, "sha256") for secret in self.secrets)
         headers = {

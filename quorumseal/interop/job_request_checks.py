@@ -49,7 +49,8 @@ def check_job(
     Raises:
         UserFacingError: If the token does not cover the request, or the issuer's keys cannot be fetched.
     """
-    job, notes = find_job(settings, request.product), require_readable(request_notes(request))
+    job = find_job(settings, request.product)
+    notes = require_readable(request_notes(request))
     exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.escalates
     if request.signer != job.machine or exceeds_token:
         raise _error("The request contains more than a CI job is allowed to request")

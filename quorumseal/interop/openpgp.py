@@ -18,8 +18,11 @@ _KEY_TIME: Final = (1_767_225_600).to_bytes(4)
 
 An OpenPGP fingerprint covers the creation time. A fixed time makes the fingerprint depend only on the key.
 """
-_PUBLIC_KEY, _USER_ID, _SIGNATURE = 6, 13, 2
-_BINARY_DOCUMENT, _POSITIVE_CERTIFICATION = 0x00, 0x13
+_PUBLIC_KEY = 6
+_USER_ID = 13
+_SIGNATURE = 2
+_BINARY_DOCUMENT = 0x00
+_POSITIVE_CERTIFICATION = 0x13
 _SHA256: Final = 8
 _CERTIFIES_AND_SIGNS: Final = b"\x03"
 _ALGORITHMS: Final = {
@@ -31,7 +34,8 @@ _ALGORITHMS: Final = {
 
 def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
     """Return a self-signed OpenPGP certificate with the user ID ``name``, for ``gpg --import``."""
-    public, user = _public_key(key.public), name.encode()
+    public = _public_key(key.public)
+    user = name.encode()
     signed = b"\x99" + len(public).to_bytes(2) + public + b"\xb4" + len(user).to_bytes(4) + user
     signature = _sign(signed, key, _POSITIVE_CERTIFICATION, _KEY_TIME, _subpacket(27, _CERTIFIES_AND_SIGNS))
     return _armor("PUBLIC KEY BLOCK", _packet(_PUBLIC_KEY, public) + _packet(_USER_ID, user) + signature)

@@ -58,7 +58,8 @@ def check_witnessed(
         QuorumsealError: ``log.proof`` for an invalid proof, or ``log.witnesses`` for too few cosignatures.
             The code is ``format.unknown`` instead if a later version might accept the proofs (rule U).
     """
-    log_key, leaf = load_note_key(log.key), leaf_hash(entry.data)
+    log_key = load_note_key(log.key)
+    leaf = leaf_hash(entry.data)
     if log_key is None:
         raise QuorumsealError("format.unknown" if log.key.is_unknown else "log.proof")
     witnesses = [witness for witness in log.witnesses if witness.key.id not in void]

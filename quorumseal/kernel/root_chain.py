@@ -52,13 +52,15 @@ def open_chain(signed: SignedPolicy, pinned: str) -> tuple[Policy, bool]:
     root = read_payload(signed.roots[position].payload, Root)
 
     # Roots before the pinned root are authenticated by digests, and later roots by signatures (P1).
-    later, is_post_quantum = root, True
+    later = root
+    is_post_quantum = True
     for envelope in reversed(signed.roots[:position]):
         require(later.previous == digest_of(envelope.payload), "root.chain")
         later = read_payload(envelope.payload, Root)
     for envelope in signed.roots[position + 1 :]:
         is_post_quantum &= _check_signed_by(root, envelope)
-        earlier, root = root, read_payload(envelope.payload, Root)
+        earlier = root
+        root = read_payload(envelope.payload, Root)
         require(root.previous == earlier.digest, "root.chain")
 
     # A quorum of the newest root must have signed the policy (P2).

@@ -134,7 +134,8 @@ def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessS
 
 
 def _adopt_policy(witness_state: WitnessState, entry: Entry, source: OutcomeSource) -> WitnessState:
-    body, old = read_body(entry, PolicyEntryBody), witness_state.policy
+    body = read_body(entry, PolicyEntryBody)
+    old = witness_state.policy
     new = open_policy(body.signed, old.root)
 
     # A new origin starts a new log (W5). Policies may have been lost with the old log, but the new log must
@@ -221,5 +222,6 @@ def _continue_ceremony(witness_state: WitnessState, entry: Entry) -> WitnessStat
     if entry.type is EntryType.STATEMENT:
         return replace(witness_state, open={**others, digest: add_decision(ceremony, entry)})
     outcome = commit_ceremony(ceremony, entry).outcome
-    outcomes, head = (*witness_state.outcomes, outcome), next_head(witness_state.head, outcome)
+    outcomes = (*witness_state.outcomes, outcome)
+    head = next_head(witness_state.head, outcome)
     return replace(witness_state, open=others, outcomes=outcomes, head=head)

@@ -89,7 +89,9 @@ class KmsKey:
             command = [sys.executable, "-P", "-m", "quorumseal.keys.kms_worker", self._uri]
             self._child = Popen([*command, self.public.to_pem()], stdin=PIPE, stdout=PIPE, stderr=DEVNULL)  # noqa: S603 - runs our own module
             self._stop = weakref.finalize(self, _stop_child, self._child)
-        requests, responses, line = self._child.stdin, self._child.stdout, b""
+        requests = self._child.stdin
+        responses = self._child.stdout
+        line = b""
         try:
             if requests and responses:
                 requests.write(message.hex().encode() + b"\n")
@@ -105,7 +107,8 @@ class KmsKey:
         return line
 
     def _explain(self, error: str) -> UserFacingError:
-        key, service = shell_quote(self._uri), self._uri.partition(":")[0]
+        key = shell_quote(self._uri)
+        service = self._uri.partition(":")[0]
         if error in ("ModuleNotFoundError", "UnsupportedLibraryError"):
             extra = "vault" if service == "hv" else service
             return missing_library_error(f"The key {key}", f"securesystemslib[{extra}]")

@@ -19,7 +19,8 @@ def loss_texts(losses: Sequence[Loss]) -> list[str]:
 
 
 def _loss_text(loss: Loss) -> str:
-    release, mark = loss.release.replace("@", " ", 1), " (confirmed)" if loss.is_confirmed else ""
+    release = loss.release.replace("@", " ", 1)
+    mark = " (confirmed)" if loss.is_confirmed else ""
     if loss.kind == "policy":
         return "a policy"
     if loss.kind == "block":

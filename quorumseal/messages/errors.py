@@ -548,7 +548,8 @@ def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingErr
         return error
     if isinstance(error, PolicyError):
         return explain_policy_error(error, option)
-    code, facts = error.code, error.facts
+    code = error.code
+    facts = error.facts
     texts = _DEFAULT_FACTS | {name: _number_or_text(name, fact) for name, fact in facts.items()}
     row = error.code_and_cause if fill_row(EXPLANATIONS, error.code_and_cause, texts) else code
     reason, next_step, *_ = fill_row(EXPLANATIONS, row, texts) or _UNKNOWN

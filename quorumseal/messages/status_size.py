@@ -37,13 +37,13 @@ def find_size_warning(state: LogState) -> UserFacingError | None:
     if size <= STATUS_WARNING_BYTES:
         return None
     if releases > 0:
-        code, effect = "status.large", f"it has room for only {count_text(releases, 'more release')}"
+        code = "status.large"
+        effect = f"it has room for only {count_text(releases, 'more release')}"
     elif size + _MAX_REVOCATION_BYTES <= MAX_STATUS_BYTES[Action.REVOKE]:
-        code, effect = (
-            "status.releases_refused",
-            "the coordinator refuses releases to keep room for revocations",
-        )
+        code = "status.releases_refused"
+        effect = "the coordinator refuses releases to keep room for revocations"
     else:
-        code, effect = REVOCATIONS_REFUSED, "the coordinator refuses releases and may refuse revocations"
+        code = REVOCATIONS_REFUSED
+        effect = "the coordinator refuses releases and may refuse revocations"
     reason = f"The status file has reached {size / MIB:.1f} MiB, so {effect}"
     return UserFacingError(code, reason, RETIRE_HINT, command=f"quorumseal {RETIRE_COMMAND}")

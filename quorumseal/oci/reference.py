@@ -53,9 +53,11 @@ def read_reference(text: str) -> ImageReference:
     found = _REFERENCE.fullmatch(text) if len(text) <= _MAX_NAME_CHARS else None
     if found is None:
         raise ImageError("image.reference", f"{quoted(text)} is not a valid image reference")
-    host, repository = (found["host"] or "") + (found["port"] or ""), found["repository"]
+    host = (found["host"] or "") + (found["port"] or "")
+    repository = found["repository"]
     if not host:
-        host, repository = _HUB, repository if "/" in repository else f"library/{repository}"
+        host = _HUB
+        repository = repository if "/" in repository else f"library/{repository}"
     return ImageReference(
         host=host, repository=repository, tag=found["tag"] or "", digest=found["digest"] or ""
     )
@@ -83,7 +85,8 @@ def tag_fits(tag: str, version: str, *, allow_variant: bool = False) -> bool:
         allow_variant: Also accept a suffix, as in ``1.0.3-alpine``. A verifier must not, because ``1.0.3-2``
             can be a later release.
     """
-    tag, version = tag.removeprefix("v"), version.removeprefix("v")
+    tag = tag.removeprefix("v")
+    version = version.removeprefix("v")
     spellings = (version, version.replace("+", "_"))  # An image tag cannot contain "+".
     if allow_variant and tag.startswith(tuple(f"{own}-" for own in spellings)):
         return True

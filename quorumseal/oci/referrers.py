@@ -64,7 +64,8 @@ def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator
     Anyone with push access can attach arbitrary data. The error for a malformed attachment is raised only
     after the other attachments have been yielded, so that a malformed attachment cannot hide a valid one.
     """
-    listed, error = _fetch_list(repository, image, kind), None
+    listed = _fetch_list(repository, image, kind)
+    error = None
     for referrer in listed[:MAX_ATTACHMENTS]:
         try:
             data = _fetch_attachment(repository, digest_in(referrer), kind)

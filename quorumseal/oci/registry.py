@@ -56,7 +56,12 @@ _MIN_BYTES_PER_SECOND: Final = 1 << 20
 _HUB: Final = {"docker.io": "registry-1.docker.io"}
 _CHALLENGE: Final = re.compile(r'(\w+)="([^"]*)"')
 _LOCAL: Final = re.compile(r"(?:localhost|127\.[0-9.]+|\[::1\])(?::[0-9]+)?")
-_OK, _CREATED, _ACCEPTED, _UNAUTHORIZED, _FORBIDDEN, _NOT_FOUND = 200, 201, 202, 401, 403, 404
+_OK = 200
+_CREATED = 201
+_ACCEPTED = 202
+_UNAUTHORIZED = 401
+_FORBIDDEN = 403
+_NOT_FOUND = 404
 _UNSUPPORTED_STATUSES: Final = (400, 404, 405, 406, 501)
 _NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
 _MAX_REDIRECTS: Final = 5
@@ -127,7 +132,8 @@ class Repository:
         if allowlist is not None and not is_allowed(url, allowlist.prefixes):
             reason = f"{reference.host} was not contacted, because your settings do not allow this repository"
             raise allowlist.explain_error(reason, url)
-        self.host, self.name = reference.host, reference.repository
+        self.host = reference.host
+        self.name = reference.repository
         self._allowlist = allowlist
         self._local = _LOCAL.fullmatch(self.host) is not None
         self._actions = "pull,push" if push else "pull"
@@ -172,7 +178,8 @@ class Repository:
         The digest and size are checked only after the last chunk. If this method raises an error, the caller
         must discard everything that was written.
         """
-        hashed, written = hashlib.sha256(), 0
+        hashed = hashlib.sha256()
+        written = 0
 
         def copy(chunk: bytes) -> None:
             nonlocal written
@@ -217,7 +224,9 @@ class Repository:
 
     def referrers(self, digest: str, artifact_type: str) -> list[dict[str, Any]] | None:
         """List the manifests that refer to ``digest``. Return None if the registry has no referrers API."""
-        location, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
+        location = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}"
+        found = []
+        read = 0
         for _ in range(_MAX_PAGES):
             response = self._call("GET", location, max_bytes=MAX_LIST_BYTES)
             # If another error were mistaken for a missing API, a withdrawal would leave approvals behind.
@@ -254,7 +263,8 @@ class Repository:
 
         If ``write`` is given, the body of a successful response is streamed to it.
         """
-        url, headers = self._join(self._base, location), headers or {}
+        url = self._join(self._base, location)
+        headers = headers or {}
         send = partial(self._send, method, body=body, max_bytes=max_bytes, write=write)
         response = self._follow_redirects(method, url, headers, send)
         if response.status == _UNAUTHORIZED:
@@ -345,7 +355,8 @@ class Repository:
     def _log_in(self, challenge: str) -> str:
         """Answer a ``WWW-Authenticate`` challenge, and return the value for the ``Authorization`` header."""
         scheme, _, rest = challenge.partition(" ")
-        credentials, parameters = self._login(self.host), dict(_CHALLENGE.findall(rest))
+        credentials = self._login(self.host)
+        parameters = dict(_CHALLENGE.findall(rest))
         basic = f"{credentials.user}:{credentials.password}" if credentials and credentials.user else ""
         encoded = f"Basic {b64encode(basic.encode()).decode()}" if basic else ""
         if scheme.lower() == "basic" and encoded:

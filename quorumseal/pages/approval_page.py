@@ -30,7 +30,8 @@ def write_page(coordinator: str) -> bytes:
     """
     if not is_coordinator_origin(coordinator):
         raise ValueError("the coordinator's URL must be an origin such as https://releases.acme.example")
-    script, style = "\n".join(_read(f"{name}.js") for name in _SCRIPTS), _read("phone.css")
+    script = "\n".join(_read(f"{name}.js") for name in _SCRIPTS)
+    style = _read("phone.css")
     parts = {"script": script, "script_hash": _hash(script), "style": style, "style_hash": _hash(style)}
     return Template(_read("frame.html")).substitute(parts, coordinator=coordinator).encode()
 

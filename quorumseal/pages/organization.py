@@ -26,7 +26,8 @@ class OrganizationView:
     """The active policy, arranged for the people template."""
 
     def __init__(self, state: LogState) -> None:
-        self._state, self.expires = state, state.policy.expires
+        self._state = state
+        self.expires = state.policy.expires
 
     def members(self) -> Iterator[Member]:
         """Yield a row for each signer in the policy."""

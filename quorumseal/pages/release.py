@@ -49,7 +49,9 @@ class ReleaseView:
     """A release record, arranged for the release template."""
 
     def __init__(self, record: ReleaseRecord) -> None:
-        self.record, self.main, self.badge = record, record.request(record.main_request), badge_of(record)
+        self.record = record
+        self.main = record.request(record.main_request)
+        self.badge = badge_of(record)
         self.name = f"{record.product}@{record.version}"
         self.requests = sorted(
             record.shown_requests, key=lambda request: (not request.is_open, not request.escalates)
@@ -83,7 +85,8 @@ class ReleaseView:
 
     def banners(self) -> Iterator[Banner]:
         """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""
-        record, verdict = self.record, self.record.verdict
+        record = self.record
+        verdict = self.record.verdict
         if record.late_vetoers:
             more = "Only a hold or a revocation stops it from verifying."
             yield Banner(Severity.CRITICAL, verdict_line(record, Viewer())[1], more)

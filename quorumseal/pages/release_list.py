@@ -123,7 +123,8 @@ def signers_of(request: RequestRecord) -> tuple[str, ...]:
 
 def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> ReleaseRow:
     """Summarize a release, with the findings and approvals of ``about``, or else of its main request."""
-    request, verdict = about or record.request(record.main_request), record.verdict
+    request = about or record.request(record.main_request)
+    verdict = record.verdict
     committed = (request for request in record.requests if request.end_reason is EndReason.COMMITTED)
     released = (request for request in committed if request.action.releases)
     first = next(released, None)

@@ -33,7 +33,8 @@ _MAX_DESCRIPTORS: Final = 1 << 16
 _NO_NEW_PRIVILEGES, _SET_SECCOMP, _FILTER = 38, 22, 2  # prctl(2)
 _LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06  # bpf(4)
 _ALLOW, _DENY = 0x7FFF0000, 0x00050001  # A denied system call fails with EPERM.
-_ARCH_OFFSET, _CALL_OFFSET = 4, 0
+_ARCH_OFFSET = 4
+_CALL_OFFSET = 0
 _INSTRUCTION: Final = struct.Struct("HBBI")
 
 _ALLOWED_CALLS: Final = {

@@ -47,7 +47,8 @@ def read_access(descriptor: bytes) -> Access:
     owner = read_sid(descriptor[owner_offset:]) if owner_offset else EVERYONE
     if not acl_offset:  # An object without an ACL, such as a file on a FAT drive, is open to everyone.
         return Access(owner=owner, allowed=frozenset({EVERYONE}))
-    (count,), entries = struct.unpack_from("<4xH", descriptor, acl_offset), descriptor[acl_offset + 8 :]
+    (count,) = struct.unpack_from("<4xH", descriptor, acl_offset)
+    entries = descriptor[acl_offset + 8 :]
     allowed = set()
     for _ in range(count):
         kind, size = struct.unpack_from("<BxH", entries)

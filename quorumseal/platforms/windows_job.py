@@ -20,7 +20,11 @@ from contextlib import contextmanager, suppress
 from tempfile import TemporaryFile
 from typing import Final
 
-_LIMIT_CPU, _LIMIT_PROCESSES, _LIMIT_MEMORY, _NO_CRASH_DIALOG, _KILL_ON_CLOSE = 2, 8, 0x100, 0x400, 0x2000
+_LIMIT_CPU = 2
+_LIMIT_PROCESSES = 8
+_LIMIT_MEMORY = 0x100
+_NO_CRASH_DIALOG = 0x400
+_KILL_ON_CLOSE = 0x2000
 _EXTENDED_LIMITS_CLASS: Final = 9
 _EXTENDED_LIMITS: Final = struct.Struct("<q8xI20xI68xQ24x")
 """The 64-bit JOBOBJECT_EXTENDED_LIMIT_INFORMATION: CPU time, flags, number of processes, and memory."""

@@ -17,8 +17,11 @@ from quorumseal.platforms.windows_acl import SYSTEM, Access, read_access, read_s
 
 _OWNER_AND_ACL: Final = 1 | 4
 _MAX_DESCRIPTOR_BYTES: Final = 1 << 17
-_CURRENT_PROCESS_TOKEN, _TOKEN_USER = HANDLE(-4), 1
-_GENERIC_WRITE, _CREATE_NEW, _INVALID_HANDLE = DWORD(1 << 30), 1, HANDLE(-1).value
+_CURRENT_PROCESS_TOKEN = HANDLE(-4)
+_TOKEN_USER = 1
+_GENERIC_WRITE = DWORD(1 << 30)
+_CREATE_NEW = 1
+_INVALID_HANDLE = HANDLE(-1).value
 
 
 class _SecurityAttributes(ctypes.Structure):
@@ -62,7 +65,8 @@ if sys.platform == "win32":
     def _private(inheritance: str) -> _SecurityAttributes:
         """Allow only this user and the system. The flag P blocks the entries of the parent directory."""
         entries = "".join(f"(A;{inheritance};FA;;;{account})" for account in (current_user(), SYSTEM))
-        convert, descriptor = _security.ConvertStringSecurityDescriptorToSecurityDescriptorW, LPVOID()
+        convert = _security.ConvertStringSecurityDescriptorToSecurityDescriptorW
+        descriptor = LPVOID()
         _check(convert(f"O:{current_user()}D:P{entries}", 1, ctypes.byref(descriptor), None))
         return _SecurityAttributes(ctypes.sizeof(_SecurityAttributes), descriptor, False)
 

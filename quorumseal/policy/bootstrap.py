@@ -107,7 +107,8 @@ def draft_log_change(
     A new log seals ``state``. It keeps its blocks, and those in ``also_blocked``, which other copies have.
     ``discarded`` has the versions for which those copies have a decision that ``state`` lacks.
     """
-    policy, settings = state.policy, require_readable(state.settings)
+    policy = state.policy
+    settings = require_readable(state.settings)
     is_new_log = origin != policy.log.origin
     discarded = discarded if is_new_log else frozenset()
     blocks, seal = (state.blocked | also_blocked or None, state.seal) if is_new_log else (None, None)

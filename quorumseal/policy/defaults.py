@@ -33,7 +33,8 @@ def suggest_policy_config(
     consumers need a recently witnessed status file even when every person's computer is turned off.
     """
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
-    rules, administrators = _suggest_rules(frozenset(products), people), suggest_administrators(people)
+    rules = _suggest_rules(frozenset(products), people)
+    administrators = suggest_administrators(people)
     if settings.jobs:
         rules = replace(rules[0], requesters=frozenset({EVERYONE, JOBS})), *rules[1:]
     machines = dict.fromkeys(settings.job_machines, frozenset({JOBS}))

@@ -55,7 +55,8 @@ class CommitTimes:
     """Finds the commit entries that existed before a given time, and caches the verified cosignatures."""
 
     def __init__(self, history: LogHistory, stored_before: StoredBefore) -> None:
-        self._history, self._stored_before = history, stored_before
+        self._history = history
+        self._stored_before = stored_before
         self._logs = {logged.policy.digest: logged.policy.log for logged in all_policies(history)}
         self._opened: dict[int, tuple[VerifiedCosignature, int]] = {}
 
@@ -148,7 +149,8 @@ class PolicyContext(Frozen, dict=True):
     @cached_property
     def blocked_at(self) -> Mapping[str, datetime]:
         """For each blocked key except the ``carried_blocks``, the time of the first vote that led to it."""
-        blocks, blocked_at = all_blocks(self.history), {}
+        blocks = all_blocks(self.history)
+        blocked_at = {}
         for key_id in self.state.blocked - self.carried_blocks:
             # Later votes are ignored, because a thief could use one to date the theft too late.
             end = self.history.find(index_keys.blocked(key_id), newest=1)[0].position
@@ -218,5 +220,6 @@ def reuses_second_key(keys: Iterable[Key], context: PolicyContext) -> bool:
     changed = {(key.id, key.mldsa44) for key in keys if key.mldsa44 and key.mldsa44 != current.get(key.id)}
     adopted = policies_changing(context.history, *(subject for pair in changed for subject in pair))
     earlier = [key for logged in adopted for key in hybrid_keys_of(logged.policy, logged.root)]
-    newest, used = {key.id: key.mldsa44 for key in earlier}, {key.mldsa44 for key in earlier}
+    newest = {key.id: key.mldsa44 for key in earlier}
+    used = {key.mldsa44 for key in earlier}
     return any(second in used and second != newest.get(key_id) for key_id, second in changed)

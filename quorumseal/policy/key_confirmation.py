@@ -64,7 +64,8 @@ def _has_replied(name: str, digits: str, replies: Collection[Reply]) -> bool:
 
 def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None:
     """Reject a proposal unless it lists the keys of each reply under the name in that reply."""
-    keyring, administrators = keyring_of(proposal.policy), proposal.root.signers if proposal.root else ()
+    keyring = keyring_of(proposal.policy)
+    administrators = proposal.root.signers if proposal.root else ()
     for reply in sorted(replies, key=str):
         in_root = (key for signer in administrators if signer.name == reply.name for key in signer.keys)
         keys = {*keyring.keys_of(reply.name), *in_root}
@@ -89,11 +90,14 @@ def find_unconfirmed_keys(
     that its owner gave it. ``enrollments`` must have verified signatures. The old keys of the signers in
     ``lost`` vouch for nothing, because a thief may have them.
     """
-    old, new = keyring_of(state.policy), keyring_of(proposal.policy)
+    old = keyring_of(state.policy)
+    new = keyring_of(proposal.policy)
     suspect = {key.id for key in proposal.policy.revoked_keys} | state.blocked - unblocks_of(proposal.policy)
-    offline, unconfirmed = new_offline_keys(proposal.root or state.root, proposal.policy, state), {}
+    offline = new_offline_keys(proposal.root or state.root, proposal.policy, state)
+    unconfirmed = {}
     for name in sorted({*new.signing, *dict(offline)}):
-        signing, agent_key = new.signing.get(name, ()), new.agents.get(name)
+        signing = new.signing.get(name, ())
+        agent_key = new.agents.get(name)
         valid = {key for key in old.keys_of(name) if key.id not in suspect and name not in lost}
         confirmed = confirmed_among(name, signing, agent_key, replies)
         for enrollment in (enrollment for enrollment in enrollments if enrollment.name == name):

@@ -94,8 +94,10 @@ def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
         elif name not in before:
             yield change("signer_added", name, signer=after[name], weakens=True)
         else:
-            was, now = before[name], after[name]
-            gained, lost = now.roles - was.roles, was.roles - now.roles
+            was = before[name]
+            now = after[name]
+            gained = now.roles - was.roles
+            lost = was.roles - now.roles
             weakens = was.machine != now.machine or bool(gained or lost & veto_roles)
             yield from _changed("signer", was, now, weakens=weakens, about=name)
     # A former publisher no longer confirms policies, so no one would notice if it kept following this one.
@@ -104,7 +106,8 @@ def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 
 
 def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
-    before, after = _listed_keys(old), _listed_keys(new)
+    before = _listed_keys(old)
+    after = _listed_keys(new)
     was, now = ({key.id: key.good_until for key in policy.revoked_keys} for policy in (old, new))
     # A key whose second key changes keeps its ID, so it is reported as one change instead of two.
     earlier, later = ({_classical(listed): listed[2] for listed in keys} for keys in (before, after))
@@ -153,14 +156,17 @@ def _compare_roots(old_root: Root, old: Policy, new_root: Root, new: Policy) -> 
     if new_root == old_root:
         return
     yield from _changed("organization", old_root.organization, new_root.organization, weakens=True)
-    was, now = administrators_of(old_root), administrators_of(new_root)
+    was = administrators_of(old_root)
+    now = administrators_of(new_root)
     if was == now:
         yield change("root_renewed", "root", administrators=now)
     gains = not _memberships(new_root) <= _memberships(old_root)
     yield from _changed("root", was, now, weakens=gains or requires_less(old_root.quorum, new_root.quorum))
     # Keys that the policy also gains or loses have already been reported by _compare_keys.
-    old_keys, new_keys = _signing_keys(old_root), _signing_keys(new_root)
-    was_offline, is_offline = old_keys - _signing_keys(old), new_keys - _signing_keys(new)
+    old_keys = _signing_keys(old_root)
+    new_keys = _signing_keys(new_root)
+    was_offline = old_keys - _signing_keys(old)
+    is_offline = new_keys - _signing_keys(new)
     for name, _, key in _sorted(is_offline - was_offline):
         yield change("root_key_added", "root", name=name, key=key, weakens=True)
     # Where offline keys are in use, it is no longer a matter of course that an everyday key joins the root.
@@ -188,7 +194,8 @@ def requires_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]
 
 def _compare_rules(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     """Compare the rules product by product, so that moving a product to a weaker rule is also reported."""
-    before, after = _rules_by_product(old), _rules_by_product(new)
+    before = _rules_by_product(old)
+    after = _rules_by_product(new)
     grouped: dict[tuple[Action, Rule | None, Rule | None], list[str]] = defaultdict(list)
     for action, product in dict.fromkeys([*after, *before]):
         grouped[action, before.get((action, product)), after.get((action, product))].append(product)
@@ -221,7 +228,8 @@ def is_weaker_rule(action: Action, was: Rule | None, now: Rule | None) -> bool:
 
 
 def _compare_logs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    was, now = old.log, new.log
+    was = old.log
+    now = new.log
     yield from _changed("log", was.origin, now.origin, weakens=True)
     yield from _changed("log_key", was.key, now.key)
     before, after = ({witness.name for witness in log.witnesses} for log in (was, now))
@@ -242,7 +250,8 @@ def _compare_release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 
 
 def _compare_settings(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    was, now = settings_of(old), settings_of(new)
+    was = settings_of(old)
+    now = settings_of(new)
     if isinstance(was, PolicySettings) and isinstance(now, PolicySettings):
         yield from _compare_targets(was, now)
         yield from (*_compare_holders(was, now), *_compare_simple_settings(was, now), *_compare_ci(old, new))
@@ -263,7 +272,8 @@ def _compare_targets(was: PolicySettings, now: PolicySettings) -> Iterator[Polic
 
 
 def _compare_holders(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
-    before, after = was.threshold_keys or (), now.threshold_keys or ()
+    before = was.threshold_keys or ()
+    after = now.threshold_keys or ()
     yield from (change("shares_removed", "holders", names=key.holders) for key in before if key not in after)
     yield from (change("shares_added", "holders", names=key.holders) for key in after if key not in before)
 
@@ -273,9 +283,11 @@ def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterat
     is_shorter = now.veto_window < was.veto_window
     yield from _changed("veto_window", was.veto_window, now.veto_window, weakens=is_shorter)
     for limit in "max_extensions", "report_within", "break_glass_per_quarter":
-        old, new = getattr(was, limit), getattr(now, limit)
+        old = getattr(was, limit)
+        new = getattr(now, limit)
         yield from _changed(limit, old, new, weakens=new > old)
-    old, new = was.sources or (), now.sources or ()
+    old = was.sources or ()
+    new = now.sources or ()
     yield from _changed("sources", old, new, weakens=not {*old} <= {*new})
     yield from _changed("status_url", was.status_url or "none", now.status_url or "none", weakens=True)
     yield from _changed("shipped", was.shipped or "none", now.shipped or "none", weakens=True)
@@ -284,7 +296,8 @@ def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterat
 
 def _compare_ci(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     """Compare the trusted CI jobs, and the CI provider accounts of the people who may trigger them."""
-    was, now = require_settings(old), require_settings(new)
+    was = require_settings(old)
+    now = require_settings(new)
     before, after = (
         [("job", job) for job in settings.jobs or ()]
         + [("account", account) for account in settings.accounts or ()]

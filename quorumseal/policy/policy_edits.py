@@ -213,7 +213,8 @@ def _keys_to_revoke(
     Revoking any of a signer's everyday keys also revokes their agent key, because the policy cannot tell
     which of them is on the agent's computer. A passkey is never used by an agent, so it does not count.
     """
-    blocked, revoking = context.state.blocked - unblocked, set[str]()
+    blocked = context.state.blocked - unblocked
+    revoking = set[str]()
     for selector in selectors:
         revoking |= _find_keys(selector, context) - (
             context.offline if _is_name(selector, context) else set()
@@ -235,7 +236,8 @@ def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
     time that is too late. Keys that outlived the stolen keys are excluded, because they may belong to the
     replacement laptop. A passkey or offline key is on a separate device, so its theft affects no other key.
     """
-    policy, listed_at = context.state.policy, context.listed_at
+    policy = context.state.policy
+    listed_at = context.listed_at
     newest_stolen: dict[str, int] = {}
     for key_id in (stolen & context.owners.keys()) - context.offline:
         name, key = context.owners[key_id]
@@ -284,7 +286,8 @@ def _choose(
     pending = [enrollment for enrollment in enrollments if enrollment.name == name and enrollment.key]
     if not pending:
         return None
-    own, former = {key.id for key in old.keys_of(name)} - revoking, find_keys_of(context.history, name)
+    own = {key.id for key in old.keys_of(name)} - revoking
+    former = find_keys_of(context.history, name)
     mentioned = {key.id for enrollment in pending for key in (*enrollment.keys, enrollment.voucher)}
     known = find_owners(context.history, mentioned).keys()
     is_named = name in options.new_keys_for or name not in old.signing
@@ -300,7 +303,8 @@ def _choose(
         is_downgrade = any(key.id in hybrid and not key.is_hybrid for key in enrollment.keys)
         if is_downgrade or reuses_second_key(enrollment.keys, context):
             continue
-        key_ids, voucher = {key.id for key in enrollment.keys}, enrollment.voucher
+        key_ids = {key.id for key in enrollment.keys}
+        voucher = enrollment.voucher
         is_vouched = voucher in old.signing.get(name, ()) and voucher.id in own
         is_invited = voucher.id not in known and (is_named or lacks_keys)
         is_listed = {*enrollment.keys} <= {*old.keys_of(name)}

@@ -74,10 +74,12 @@ def _read_config(
 ) -> PolicyConfig:
     fields.require_known(*_TOP_LEVEL_KEYS)
     organization = _parse(fields, "organization", check_name)
-    people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
+    people = _read_roles(fields.object("people"))
+    machines = _read_roles(_table(fields, "machines"))
     without_keys = _names(fields, "without_keys") | (absent & {*people, *machines})
     rules = tuple(map(_read_rule, fields.objects("rule")))
-    root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
+    root = _table(fields, "root")
+    witnesses = _table(fields, "witnesses")
     with_keys = {name: roles for name, roles in people.items() if name not in without_keys}
     usual = current.root & people.keys() if current else suggest_administrators(with_keys, hybrid)
     members = _names(root, "members", usual)
@@ -188,7 +190,8 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
 
 def _read_settings(document: FieldReader) -> PolicySettings:
     """Convert the settings to their signed JSON form, so that the policy's own parser validates them."""
-    fields, signed = _table(document, "settings"), PolicySettings().to_json()
+    fields = _table(document, "settings")
+    signed = PolicySettings().to_json()
     for name in ("max_extensions", "break_glass_per_quarter", "status_url", "shipped"):
         if name in fields:
             signed[name] = fields.value(name)

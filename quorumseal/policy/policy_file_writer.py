@@ -119,7 +119,8 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
 
     With ``omits_root``, the administrators are commented out, and are chosen once everyone has joined.
     """
-    settings, root = config.settings, _lines([("members", config.root), ("threshold", config.root_threshold)])
+    settings = config.settings
+    root = _lines([("members", config.root), ("threshold", config.root_threshold)])
     offline_keys = "".join(write_offline_keys(*entry) for entry in sorted(config.offline_keys.items()))
     return _FILE.format(
         organization=_toml(config.organization),
@@ -159,7 +160,8 @@ def write_offline_keys(name: str, keys: Iterable[Key]) -> str:
     """Return the line that lists an administrator's offline keys in the ``[root.offline_keys]`` table."""
 
     def text_of(key: Key) -> str:
-        loaded, second = load_key(key), f" mldsa44={key.mldsa44}" if key.is_hybrid else ""
+        loaded = load_key(key)
+        second = f" mldsa44={key.mldsa44}" if key.is_hybrid else ""
         return loaded.ssh_line + second if loaded else "unusable"
 
     return _lines([(name, [*map(text_of, keys)])])

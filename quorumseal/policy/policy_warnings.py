@@ -81,7 +81,8 @@ def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice
     members = {signer.name for signer in root.signers}
     if threshold == 1:
         yield notice("single_administrator")
-    offline, necessary = offline_keys_of(root, policy), necessary_administrators(root)
+    offline = offline_keys_of(root, policy)
+    necessary = necessary_administrators(root)
     irreplaceable = [admin.name for admin in root.signers if admin.name in necessary and len(admin.keys) == 1]
     if irreplaceable:
         command = "key offline FILE" if offline.keys() & irreplaceable else "key rotate --spare"

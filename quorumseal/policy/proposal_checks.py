@@ -49,7 +49,8 @@ def check_first_policy(
     enrolls. This prevents the coordinator from adding a key of its own next to a signer's real key. The
     keys that are listed under ``name`` must be ``own``, which are that signer's signing key and agent key.
     """
-    root, policy = proposal.root, proposal.policy
+    root = proposal.root
+    policy = proposal.policy
     if root is None or root.organization != organization:
         raise unsafe("wrong_organization", organization=organization)
     check_valid_successor(proposal, None, MemoryStore())
@@ -71,7 +72,8 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
 
     No later verification step detects these problems, so they have to be caught before signing.
     """
-    state, policy = context.state, proposal.policy
+    state = context.state
+    policy = proposal.policy
     check_valid_successor(proposal, state, context.history)
     if is_planned_log(state.policy, policy) or is_retirement(proposal, context):
         check_retirement(proposal, context, at=at)
@@ -137,7 +139,8 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
     coordinator could otherwise invalidate releases with the help of administrators who sign with ``--yes``.
     A new log may list blocks that this copy lacks, and discarded versions. ``--yes`` signs neither.
     """
-    policy, state = proposal.policy, context.state
+    policy = proposal.policy
+    state = context.state
     allowed = draft_log_change(
         state,
         context.history,

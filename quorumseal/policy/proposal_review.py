@@ -65,10 +65,13 @@ def review_change(
     ``since`` is the time at which the revoked keys were stolen, if it is known. Warnings that also apply to
     the current policy are omitted, so that the new warnings stand out.
     """
-    state, policy, retires = context.state, proposal.policy, is_retirement(proposal, context)
+    state = context.state
+    policy = proposal.policy
+    retires = is_retirement(proposal, context)
     if retires:  # The restated cutoffs of the revoked keys cover the same releases, so they are no change.
         policy = replace(policy, revoked_keys=state.policy.revoked_keys)
-    root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
+    root = proposal.root or state.root
+    committed_at = _invalidated_releases(policy, context, at)
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
     absences = [*_warn_of_absences(state.policy, policy)]
@@ -139,7 +142,8 @@ def missing_signatures(proposal: Proposal, state: LogState) -> list[SignerThresh
     if proposal.root is not None:
         documents.append((state.root, proposal.root_signatures))
     leaving = {*state.root.keys} - {*(proposal.root or state.root).keys}
-    required, unusable = set(), state.blocked | {key.id for key in leaving}
+    required = set()
+    unusable = state.blocked | {key.id for key in leaving}
     for root, signatures in documents:
         unsigned = awaited - _signer_names(root, signatures)
         candidates = [signer for signer in root.signers if signer.name in unsigned]
@@ -185,7 +189,8 @@ def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[Poli
 
 def _invalidated_releases(policy: Policy, context: PolicyContext, at: datetime) -> dict[str, datetime]:
     """Return the releases that a policy would invalidate, with the log's date for each commit entry."""
-    state, counts = context.state, _newly_revoked(policy, context)
+    state = context.state
+    counts = _newly_revoked(policy, context)
     affected = _commits_of(context.outcomes[min(counts) :], context) if counts else []
     new_state = replace(state, witness_state=replace(state.witness_state, policy=policy))
     return {
@@ -209,7 +214,8 @@ def _warn_of_lost_bundles(policy: Policy, context: PolicyContext, at: datetime) 
 
 def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Warn about a victim's remaining keys that a thief could have enrolled by using the stolen key."""
-    before, after = keyring_of(context.state.policy), keyring_of(policy)
+    before = keyring_of(context.state.policy)
+    after = keyring_of(policy)
     for count, victims in sorted(_newly_revoked(policy, context).items()):
         last_good = [logged.position for logged in _commits_of(context.outcomes[:count], context)[-1:]]
         for name in sorted(after.signing.keys() & victims):
@@ -227,7 +233,8 @@ def _warn_of_lost_hybrid_keys(root: Root, policy: Policy, state: LogState) -> It
     def keys_in(root: Root, policy: Policy) -> set[tuple[str, Key]]:
         return {(name, key) for use, name, key in listings_of(policy, root) if use != "release"}
 
-    before, after = keys_in(state.root, state.policy), keys_in(root, policy)
+    before = keys_in(state.root, state.policy)
+    after = keys_in(root, policy)
     losing = {name for name, key in before - after if key.is_hybrid}
     if names := losing & {name for name, key in after - before if not key.is_hybrid}:
         yield notice("hybrid_key_lost", names=names)
@@ -241,7 +248,8 @@ def warn_of_classical_signatures(
     A classical key has no second key for ML-DSA-44, so a quantum computer could forge its signatures. There
     is no warning if every key is hybrid, or if too few administrators have hybrid keys to avoid the others.
     """
-    state, root = context.state, proposal.root or context.state.root
+    state = context.state
+    root = proposal.root or context.state.root
     signatures = [(root, proposal.policy_signatures), (state.root, proposal.root_signatures)]
     for signing_root, on_document in signatures if proposal.root else signatures[:1]:
         key_ids = {signature.keyid for signature in on_document}
@@ -268,7 +276,8 @@ def _can_administer(root: Root, is_usable: Callable[[Key], bool]) -> bool:
 
 
 def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
-    state, inherited = context.state, len(proposal.inherited)
+    state = context.state
+    inherited = len(proposal.inherited)
     if is_retirement(proposal, context):
         yield notice("new_log_retires", inherited=inherited, retired=len(context.outcomes) - inherited)
     elif proposal.policy.log.origin != state.policy.log.origin:
@@ -297,12 +306,14 @@ def owners_of_unseen_blocks(policy: Policy, context: PolicyContext) -> set[str]:
 
 def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Warn about unseen blocks, blocked keys that are not revoked, and former keys that are listed again."""
-    state, history = context.state, context.history
+    state = context.state
+    history = context.history
     if owners := owners_of_unseen_blocks(policy, context):
         yield notice("blocks_unseen", owners=owners)
     if owners := {owner for owner, _ in find_owners(history, unresolved_blocks(policy, state)).values()}:
         yield notice("blocked_keys_not_revoked", owners=owners)
-    before, after = keyring_of(state.policy), keyring_of(policy)
+    before = keyring_of(state.policy)
+    after = keyring_of(policy)
     for name in after.signing:
         for key in after.keys_of(name):
             if all(key.id != own.id for own in before.keys_of(name)):
@@ -312,12 +323,14 @@ def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[Po
 
 def new_offline_keys(root: Root, policy: Policy, state: LogState) -> list[tuple[str, Key]]:
     """Return the offline keys that a proposed root and policy add, each with the name of its owner."""
-    old, new = offline_keys_of(state.root, state.policy), offline_keys_of(root, policy)
+    old = offline_keys_of(state.root, state.policy)
+    new = offline_keys_of(root, policy)
     return [(name, key) for name, keys in new.items() for key in keys if key not in old.get(name, ())]
 
 
 def _unknowns(root: Root, policy: Policy, state: LogState) -> Iterator[PolicyNotice]:
-    before, after = keyring_of(state.policy), keyring_of(policy)
+    before = keyring_of(state.policy)
+    after = keyring_of(policy)
     names = {name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))}
     if names := names | {name for name, _ in new_offline_keys(root, policy, state)}:
         yield notice("confirm_new_keys", names=sorted(names))

@@ -43,7 +43,9 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
     Raises:
         PolicyError: A name in ``keep`` is unknown, nothing is selected, or the policy must be renewed first.
     """
-    state, history, kept = context.state, context.history, set[str]()
+    state = context.state
+    history = context.history
+    kept = set[str]()
     for name in sorted(keep):
         if not (commits := history.find(index_keys.released(*name.split("@", 1)))):
             raise invalid("keep_unknown", name=name, suggestion=did_you_mean(name, products_of(state.policy)))
@@ -111,7 +113,8 @@ def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[
     Naming the newest keeps a proposer from hiding a current release among thousands of old releases. Every
     older release that is kept is named too, so the report identifies the retired releases exactly.
     """
-    history, retired = context.history, _retired_by(proposal, context)
+    history = context.history
+    retired = _retired_by(proposal, context)
     inherited = {outcome.commit for outcome in proposal.inherited}
 
     def versions_of(commits: list[Entry]) -> list[str]:

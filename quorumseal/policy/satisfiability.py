@@ -225,7 +225,8 @@ def _check_names(config: PolicyConfig) -> None:
 
 def _check_known(setting: str, names: Iterable[str], known: Set[str], expected: str) -> None:
     if unknown := set(names) - known:
-        name, suggestion = min(unknown), did_you_mean(min(unknown), known)
+        name = min(unknown)
+        suggestion = did_you_mean(min(unknown), known)
         raise invalid("unknown_name", setting=setting, name=name, expected=expected, suggestion=suggestion)
 
 

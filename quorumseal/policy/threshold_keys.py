@@ -65,7 +65,8 @@ def find_unaccepted(policies: Sequence[Policy], active: Policy, product: str) ->
         product: The product that the holder's key signs.
     """
     approvers = accepted_approvers([active], product)
-    rule, terms = active.find_rule(Action.RELEASE, product), ProductTerms.of(active, product)
+    rule = active.find_rule(Action.RELEASE, product)
+    terms = ProductTerms.of(active, product)
     if not policies or rule is None:
         return UnacceptedChanges(approvers=approvers, rule=rule, terms=terms)
     applied = (policy.find_rule(Action.RELEASE, product) for policy in policies)
@@ -89,7 +90,8 @@ def check_threshold_keys(organization: str, current: Policy, policy: Policy) -> 
     The holders of a new key must have agents. Later, a holder may lack one, because a compromised computer or
     a departing person must be removable at once.
     """
-    before, after = threshold_keys_of(current), threshold_keys_of(policy)
+    before = threshold_keys_of(current)
+    after = threshold_keys_of(policy)
     for product, key in after.items():
         check_threshold_key(organization, product, key)
         if machines := key.holders & require_settings(policy).job_machines:

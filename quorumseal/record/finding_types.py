@@ -138,7 +138,8 @@ def _limit_count(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     arranged = sorted(dict.fromkeys(findings), key=lambda finding: finding.severity.rank)
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
-    included, omitted = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
+    included = arranged[: MAX_FINDINGS - 1]
+    omitted = arranged[MAX_FINDINGS - 1 :]
     severity = Severity.FACT if omitted[0].is_informational else omitted[0].severity
     summary = Finding(
         code="more-findings", severity=severity, message=f"{len(omitted):,} more findings were omitted"

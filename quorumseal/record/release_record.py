@@ -199,8 +199,10 @@ def make_record(
     void_keys = {digest: validity.void_keys for digest, validity in validities.items()}
     requests = tuple(record_requests(ceremonies, void_keys, state, history, attached, at=at))
     main = _choose_main(requests, validities)
-    ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
-    verdict, findings = _make_verdict(main, ceremony_state, validity, at), main.findings
+    ceremony_state = by_digest[main.digest]
+    validity = validities.get(main.digest)
+    verdict = _make_verdict(main, ceremony_state, validity, at)
+    findings = main.findings
     is_news = verdict.validity is not Validity.REVOKED and all(old.finding != DISCARDED for old in findings)
     if is_news and is_discarded(history, ceremony_state.request.product, ceremony_state.request.version):
         findings = (SharedFinding(finding=DISCARDED, signed_by=()), *findings)
@@ -268,7 +270,8 @@ def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord
         lacks_approvers = bool(request.missing) and not request.pending_approvers
         return lacks_approvers or not request.is_readable, request.missing, order
 
-    still_open, best = [request for request in requests if request.is_open], dict[object, RequestRecord]()
+    still_open = [request for request in requests if request.is_open]
+    best = dict[object, RequestRecord]()
     for request in sorted(still_open, key=rank):
         best.setdefault(purpose(request), request)
     return [request for request in still_open if best[purpose(request)] is request]
@@ -326,7 +329,8 @@ def _make_verdict(
     state = ReleaseState.WAITING
     ends: datetime | None = main.veto_deadline or main.deadline
     if validity is not None:
-        state, ends = _STATES[validity.condition], validity.until
+        state = _STATES[validity.condition]
+        ends = validity.until
     elif main.end_reason is EndReason.COMMITTED:
         # This is a hold or revocation of a release whose own entries were discarded in a recovery.
         ends = ceremony_state.ceremony.until
@@ -334,7 +338,8 @@ def _make_verdict(
             ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
         )
     elif main.end_reason is not None:
-        state, ends = _ABORTED.get(main.end_reason, ReleaseState.CANCELED), None
+        state = _ABORTED.get(main.end_reason, ReleaseState.CANCELED)
+        ends = None
     severities = [shared.finding.severity for shared in main.findings]
     return Verdict(
         state=state,

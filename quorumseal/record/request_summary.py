@@ -197,16 +197,19 @@ def record_requests(
     unfinished = {work.request.digest for work in abandoned if is_in_time(work, at=at)}
 
     for ceremony_state in ceremonies:
-        request, ceremony = ceremony_state.request, ceremony_state.ceremony
+        request = ceremony_state.request
+        ceremony = ceremony_state.ceremony
         # If the coordinator is down, a request can have ended without a log entry that says so, and the
         # ending is computed here. Approval is the exception: it takes effect only with a commit entry.
         due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
         end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
         void = state.blocked if end_reason is None else void_keys.get(request.digest, frozenset())
         if end_reason is None:
-            tally, invited = tally_of(ceremony, void), invited_approvers(ceremony_state, state)
+            tally = tally_of(ceremony, void)
+            invited = invited_approvers(ceremony_state, state)
         else:
-            tally, invited = count(ceremony, ceremony.policy, void), {}
+            tally = count(ceremony, ceremony.policy, void)
+            invited = {}
         is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
         partner = find_partner(ceremony_state, ceremonies) if request.action is Action.BREAK_GLASS else None
         vetoed_by, overrides = _sort_vetoers(ceremony_state, state, history)

@@ -90,7 +90,8 @@ def open_release_key_file(
     Raises:
         QuorumsealError: A signature is missing, or the product's current release key did not make it.
     """
-    request, policy = ceremony.request, ceremony.policy
+    request = ceremony.request
+    policy = ceremony.policy
     key = find_release_key(newest, request.product)
     if key is None:
         return {}

@@ -149,7 +149,8 @@ def _run(command: Sequence[str], request: bytes) -> tuple[int, bytes, bytes]:
 
 
 def _read_output(process: Popen[bytes], *, until: float) -> tuple[int, bytes, bytes]:
-    stdout, stderr = bytearray(), bytearray()
+    stdout = bytearray()
+    stderr = bytearray()
     with selectors.DefaultSelector() as pipes:
         for pipe, buffer in (process.stdout, stdout), (process.stderr, stderr):
             pipes.register(pipe or -1, selectors.EVENT_READ, buffer)

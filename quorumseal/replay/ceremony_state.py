@@ -103,7 +103,8 @@ class CeremonyState(Frozen, kw_only=True):
     @classmethod
     def of(cls, ceremony: Ceremony, logged: StoredEntry) -> "CeremonyState":
         """Return the state of a ceremony whose request has just been logged."""
-        notes, opening = request_notes(ceremony.request), LazyTally(ceremony=ceremony)
+        notes = request_notes(ceremony.request)
+        opening = LazyTally(ceremony=ceremony)
         return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
 
     @property

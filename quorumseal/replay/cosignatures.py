@@ -38,7 +38,8 @@ class VerifiedCosignature(Frozen):
 
 def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
-    note, log_key = read_body(entry, CosignatureNote).cosigned, load_note_key(log.key)
+    note = read_body(entry, CosignatureNote).cosigned
+    log_key = load_note_key(log.key)
     names = [name for name, _ in split_note(note)[1]]
     named = (witness for witness in log.witnesses if witness.name == names[-1])
     witness = next((witness for witness in named if names == _line_names(log, witness)), None)
@@ -117,7 +118,8 @@ class CosignatureTracker(JsonObject):
 
     def with_commit(self, position: int, ceremony: Ceremony, at: datetime) -> "CosignatureTracker":
         """Start tracking a new commit entry, and drop the commits whose time has run out."""
-        request, policy = ceremony.request, ceremony.policy
+        request = ceremony.request
+        policy = ceremony.policy
         commit = UnwitnessedCommit(
             position=position,
             request=request.digest,

@@ -65,7 +65,8 @@ def find_losses(discarded: History, kept: History) -> list[Loss]:
     shared = (prefix for prefix, _ in _effective_entries(kept))
     own = dropwhile(lambda pair: pair[0] == next(shared, None), _effective_entries(discarded))
     losses = [loss for _, stored in own for loss in _describe(stored, discarded)]
-    old, new = discarded.state, kept.state
+    old = discarded.state
+    new = kept.state
     stopped = old.blocked.union(key.id for key in old.policy.revoked_keys) - new.blocked
     names = sorted({signer.name for signer in (*new.policy.signers, *new.root.signers)}) if losses else []
     owned = ((name, stopped & keys_of(name, new.policy, new.root)) for name in names)
@@ -74,7 +75,8 @@ def find_losses(discarded: History, kept: History) -> list[Loss]:
 
 def _effective_entries(history: History) -> Iterator[tuple[bytes, StoredEntry]]:
     """Yield each effective entry, with a hash of its log up to and including that entry."""
-    firsts, prefix = {stored.position for stored in history.store.find(index_keys.LOGS)}, b""
+    firsts = {stored.position for stored in history.store.find(index_keys.LOGS)}
+    prefix = b""
     for position, data in enumerate(history.read_entries()):
         prefix = sha256((b"" if position in firsts else prefix) + data).digest()
         if is_effective((stored := StoredEntry(position, data)).entry):
@@ -86,7 +88,8 @@ def _describe(stored: StoredEntry, discarded: History) -> Iterator[Loss]:
 
     A decision is lost even if the kept history repeats it, because it may come too late there.
     """
-    entry, store = stored.entry, discarded.store
+    entry = stored.entry
+    store = discarded.store
     if entry.type is EntryType.POLICY:
         yield Loss(kind="policy")
         for release in sorted(discarded_of(LoggedPolicy.of(stored).policy)):

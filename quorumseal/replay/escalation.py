@@ -59,7 +59,8 @@ def find_partner(emergency: CeremonyState, ceremonies: Sequence[CeremonyState]) 
     That is the request which the emergency escalates. If an open emergency has no open request of that kind,
     it is a later request for the same files. Only screens use this function, and no rule does.
     """
-    request, position = emergency.request, emergency.chain[0].position
+    request = emergency.request
+    position = emergency.chain[0].position
     linked = next((regular for regular in ceremonies if escalates(request, regular.request)), None)
     if emergency.ending or (linked and not linked.ending):
         return linked

@@ -40,7 +40,8 @@ def check_declaration(
 
 def check_open(ceremony: CeremonyState) -> None:
     """Raise an error if the ceremony has ended. The error's code or cause says how it ended."""
-    ending, release = ceremony.ending, ceremony.release
+    ending = ceremony.ending
+    release = ceremony.release
     require(ending is not EndReason.REJECTED, "ceremony.vetoed", release=release)
     require(ending is not EndReason.CANCELED, "ceremony.cancelled", release=release)
     require(ending is not EndReason.EXPIRED, "ceremony.expired", release=release)
@@ -57,7 +58,9 @@ def who_may_extend(ceremony: CeremonyState) -> set[str]:
 def _check_extension(
     extension: Extension, ceremony: CeremonyState, settings: PolicySettings | Unreadable, at: datetime
 ) -> None:
-    request, release, signer = ceremony.request, ceremony.release, extension.signer
+    request = ceremony.request
+    release = ceremony.release
+    signer = extension.signer
     check_open(ceremony)
     require(at < ceremony.deadline, "ceremony.expired", release=release)
     require(signer in who_may_extend(ceremony), "statement.not_allowed", cause="extension", release=release)
@@ -68,7 +71,8 @@ def _check_extension(
         used = sum(earlier.signer == signer for earlier in ceremony.declarations(Extension))
         limit = settings.max_extensions
         require(used < limit, "statement.quota", cause="extensions", release=release, limit=limit)
-    earliest, latest = ceremony.deadline, request.expires
+    earliest = ceremony.deadline
+    latest = request.expires
     is_in_range = earliest < extension.deadline <= latest
     require(
         is_in_range, "request.deadline", cause="extension", release=release, earliest=earliest, latest=latest

@@ -154,7 +154,8 @@ class LogState(Frozen, dict=True):
 
     def needs_cosignature_from(self, name: str) -> bool:
         """Return whether a commit, a status entry, or a stop is waiting for a cosignature under this name."""
-        tracker, lacks_stop = self.cosignatures, any(agent.name == name for agent in self.stops.lagging)
+        tracker = self.cosignatures
+        lacks_stop = any(agent.name == name for agent in self.stops.lagging)
         witnesses = (cosigners_of(self.policy) if lacks_stop else self.policy.log).witnesses
         return any(witness.name == name and witness.key.id not in self.blocked for witness in witnesses) and (
             lacks_stop
@@ -307,7 +308,8 @@ def _without_history(witness_state: WitnessState) -> WitnessState:
 
 def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entry) -> StagedEntry:
     """Compute the state after a policy entry, which interrupts all open ceremonies."""
-    logged, policy = LoggedPolicy.of(StoredEntry.of(old.size if old else 0, entry)), witness_state.policy
+    logged = LoggedPolicy.of(StoredEntry.of(old.size if old else 0, entry))
+    policy = witness_state.policy
     ceremony_labels = map(index_keys.ceremony, old.open_ceremonies if old else ())
     labels = [index_keys.POLICIES, index_keys.policy(policy.digest), *ceremony_labels]
     changed = {*listings_of(policy, logged.root)} ^ {*(listings_of(old.policy, old.root) if old else ())}
@@ -318,12 +320,14 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
         # The list may add blocks from a discarded history, but it must not silently end one (ADR 28).
         require(blocked <= blocks_of(policy), "log.blocks")
         labels += map(index_keys.carried_block, sorted(blocks_of(policy) - blocked))
-        blocked, inherited = blocks_of(policy), InheritedOutcomes.of(logged.stored)
+        blocked = blocks_of(policy)
+        inherited = InheritedOutcomes.of(logged.stored)
         labels += [index_keys.LOGS, index_keys.origin(policy.log.origin)]
         labels += map(index_keys.discarded, sorted(discarded_of(policy)))
         size = outcome_bytes(witness_state.outcomes)
     else:
-        inherited, size = old.inherited, old.outcome_bytes
+        inherited = old.inherited
+        size = old.outcome_bytes
     stops = StopTracker()
     if old is not None:  # The first policy is not a stop, because no earlier one can be shown in its place.
         stops = old.stops.with_policy(old.policy, policy, logged.position, entry.at)
@@ -386,7 +390,8 @@ def _read_settings(policy: Policy, root: Root) -> PolicySettings | Unreadable:
 def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
     """Compute the state after a request or decision that the kernel has already verified."""
     digest = logged.entry.ceremony or ""
-    ceremony, labels = state.witness_state.open[digest], [index_keys.ceremony(digest), index_keys.STATEMENTS]
+    ceremony = state.witness_state.open[digest]
+    labels = [index_keys.ceremony(digest), index_keys.STATEMENTS]
     request = ceremony.request
     if ceremony.decisions:
         previous = state.open_ceremonies[digest]
@@ -434,11 +439,14 @@ def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
 
 def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
     """Compute the state after a commit or abort entry that the kernel has already verified."""
-    entry, others, tracker = logged.entry, dict(state.open_ceremonies), state.cosignatures
+    entry = logged.entry
+    others = dict(state.open_ceremonies)
+    tracker = state.cosignatures
     ended = others.pop(entry.ceremony or "")
     ceremony = ended.ceremony
     request = ceremony.request
-    product, labels = request.product, [index_keys.ceremony(request.digest)]
+    product = request.product
+    labels = [index_keys.ceremony(request.digest)]
     if entry.type is EntryType.ABORT:
         state = replace(state, interrupted=_with_interruptions(state, [ended], entry.at))
         labels.append(index_keys.failures(ceremony.request_key.id, request.action))
@@ -472,7 +480,8 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
     Raises:
         QuorumsealError: The note is invalid or not allowed, and so must have no effect.
     """
-    state, entry = staged.state, staged.entry
+    state = staged.state
+    entry = staged.entry
     require(entry.previous is None, "note.misplaced")
     if is_cosignature(entry):
         return _apply_cosignature(state, entry, history)
@@ -505,7 +514,8 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
 def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> StagedEntry:
     """Credit a cosignature to the commits, statuses, and stops that it covers, or raise if none needs it."""
     require(entry.ceremony is None, "note.misplaced")
-    cosignature, tracker = open_cosignature(entry, cosigners_of(state.policy)), state.cosignatures
+    cosignature = open_cosignature(entry, cosigners_of(state.policy))
+    tracker = state.cosignatures
     require(cosignature.key.id not in state.blocked, "key.blocked")
     require(
         cosignature.at <= entry.at + MAX_CLOCK_SKEW, "cosignature.time", dated=cosignature.at, now=entry.at
@@ -515,7 +525,8 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
     require(any(stored.position == end - 1 for stored in trees), "cosignature.not_needed")
 
     covered = (commit for commit in tracker.commits if commit.position < end)
-    signed_at, witness = max(cosignature.at, entry.at), cosignature.witness
+    signed_at = max(cosignature.at, entry.at)
+    witness = cosignature.witness
     commits = frozenset(commit.request for commit in covered if commit.awaits(witness, signed_at))
     tracker = tracker.with_commits_seen(witness, commits)
     is_witness = any(listed.name == witness for listed in state.policy.log.witnesses)

@@ -64,7 +64,8 @@ class InheritedOutcomes(Frozen, dict=True):
     @cached_property
     def places(self) -> Mapping[str, int]:
         """Maps each commit digest and each head (hash) to the number of outcomes up to that point."""
-        head, places = FIRST_HEAD, {FIRST_HEAD: 0}
+        head = FIRST_HEAD
+        places = {FIRST_HEAD: 0}
         for count, data in enumerate(self._split(), 1):
             head = digest_of(head.encode() + data)  # This is ``next_head`` for a serialized outcome.
             places[head] = count

@@ -67,7 +67,8 @@ def locate_inherited(entry: bytes) -> tuple[int, int]:
     Parsing tens of thousands of outcomes would add a second to every command. The range is exact, because
     the entry is canonical JSON, and the kernel has checked that it has no unknown fields and no free text.
     """
-    before, end = b'"body":{"inherited":[', entry.rfind(b'],"policy":{')
+    before = b'"body":{"inherited":['
+    end = entry.rfind(b'],"policy":{')
     start = entry.find(before) + len(before)
     require(len(before) <= start <= end, "format.malformed")
     return start, end

@@ -42,7 +42,8 @@ def people_who_may_publish(request: Request, policy: Policy) -> frozenset[str]:
 def check_deliverable_by(deadline: datetime, request: Request, settings: PolicySettings | Unreadable) -> None:
     """Refuse a deadline at which a release could still be approved, but could no longer be delivered."""
     if request.action.releases and published_targets(settings, request.product):
-        latest, release = request.signed_at + MAX_REQUEST_AGE, release_name(request)
+        latest = request.signed_at + MAX_REQUEST_AGE
+        release = release_name(request)
         require(deadline <= latest, "request.deadline", cause="delivery", release=release, latest=latest)
 
 
@@ -55,7 +56,9 @@ def check_delivery_declaration(
     at: datetime,
 ) -> None:
     """Check that a receipt or go-ahead is allowed for a ceremony under the active policy."""
-    request, release, signer = ceremony.request, ceremony.release, declaration.signer
+    request = ceremony.request
+    release = ceremony.release
+    signer = declaration.signer
     require(
         ceremony.is_committed and request.action.releases,
         "delivery.not_possible",

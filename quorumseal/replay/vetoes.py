@@ -152,7 +152,8 @@ def is_cancellation(statement: Statement) -> bool:
 
 def is_veto(signed: SignedDecision, ceremony: Ceremony) -> bool:
     """Return whether a decision is a veto under its ceremony's policy."""
-    decision, rule = signed.decision, ceremony.rule
+    decision = signed.decision
+    rule = ceremony.rule
     if not isinstance(decision, Rejection) or is_cancellation(decision) or rule is None:
         return False
     return bool(decision.roles & ceremony.policy.roles_held(decision.signer, signed.key) & rule.veto)

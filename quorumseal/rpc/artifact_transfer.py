@@ -42,7 +42,10 @@ def upload_artifact(
         progress: Receives the number of bytes that the coordinator has, and the size of the file.
     """
     with open_regular_file(path) as file:
-        size, offset, data, setbacks = os.fstat(file.fileno()).st_size, 0, b"", 0
+        size = os.fstat(file.fileno()).st_size
+        offset = 0
+        data = b""
+        setbacks = 0
         try:
             while (
                 stored := client.put_artifact(request, sha256, offset, ArtifactChunk(size=size, data=data))

@@ -24,7 +24,9 @@ MAX_TOKEN_LIFETIME: Final = timedelta(minutes=70)
 """The longest accepted time until a token expires, which allows for a clock that is ten minutes fast."""
 
 _SCHEME: Final = "Quorumseal "
-_KEY_BYTES, _EXPIRY_BYTES, _SIGNATURE_BYTES = 32, 8, 64
+_KEY_BYTES = 32
+_EXPIRY_BYTES = 8
+_SIGNATURE_BYTES = 64
 _YEAR_9999: Final = 253_370_764_800
 
 

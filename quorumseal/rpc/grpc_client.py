@@ -104,10 +104,12 @@ class GrpcTransport:
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         found: dict[str, Attachment] = {}
-        remaining, allow_large = sorted(set(digests)), False
+        remaining = sorted(set(digests))
+        allow_large = False
         ends_at = time.monotonic() + TRANSFER_SECONDS
         while remaining:
-            batch, remaining = remaining[:MAX_DIGESTS_PER_CALL], remaining[MAX_DIGESTS_PER_CALL:]
+            batch = remaining[:MAX_DIGESTS_PER_CALL]
+            remaining = remaining[MAX_DIGESTS_PER_CALL:]
             seconds = min(TRANSFER_SECONDS if allow_large else CALL_SECONDS, ends_at - time.monotonic())
             if seconds <= 0:
                 raise self._channels.unreachable("slow")
@@ -118,7 +120,8 @@ class GrpcTransport:
                 deferred = set(at_most(len(batch), answer.deferred_digests)).intersection(batch)
             found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
             require(not allow_large or len(deferred) < len(batch), "coordinator.response")
-            remaining, allow_large = [*sorted(deferred), *remaining], bool(deferred)
+            remaining = [*sorted(deferred), *remaining]
+            allow_large = bool(deferred)
         return found
 
     def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
@@ -222,7 +225,8 @@ class GrpcTransport:
         channels: ChannelPool | None = None,
     ) -> _Response:
         channels = channels or self._channels
-        method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
+        method = type(request).__name__.removesuffix("Request")
+        data = request.SerializeToString()
         channels.time_budget.add(sending := len(data) / MIN_BYTES_PER_SECOND)
         answer = channels.call(method, data, seconds=seconds + sending)
         with _parsing_response():
@@ -258,7 +262,8 @@ def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | Non
 
     Raises ``QuorumsealError`` if the invitation has been used or has expired.
     """
-    address, organization = invitation.address, invitation.organization
+    address = invitation.address
+    organization = invitation.organization
     budget = CoordinatorTimeBudget(COMMAND_SECONDS)
     transport = connect(address, certificate_pem, organization, invitation.key, allowance=budget)
     with closing(transport) as connection:

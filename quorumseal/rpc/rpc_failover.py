@@ -25,7 +25,8 @@ from quorumseal.version import VERSION
 RETRY_SECONDS: Final = 10.0
 """How long to keep retrying. A standby takes over sooner than this, so commands survive a failover."""
 MAX_ANSWER_BYTES: Final = 32 << 20
-_MIN_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
+_MIN_PAUSE_SECONDS = 0.05
+_MAX_PAUSE_SECONDS = 1.0
 _OPTIONS: Final = (
     ("grpc.max_receive_message_length", MAX_ANSWER_BYTES),
     ("grpc.enable_retries", 0),  # ChannelPool does the retrying, because it knows which errors are temporary.
@@ -88,7 +89,8 @@ class ChannelPool:
         self._retry_seconds = retry_seconds
         _use_one_heap()
         self._channels = [_open_channel(target, certificate_pem) for target in read_addresses(address)]
-        self.time_budget, self._current = time_budget, 0
+        self.time_budget = time_budget
+        self._current = 0
         self._token: AuthToken | None = None
         self._closed = threading.Event()
 
@@ -104,7 +106,8 @@ class ChannelPool:
         retry_deadline: float | None = None
         pause = _MIN_PAUSE_SECONDS
         while True:
-            causes, first = [], self._current
+            causes = []
+            first = self._current
             for index in (*range(first, len(self._channels)), *range(first)):
                 try:
                     answer = self._attempt(self._channels[index], method, request, seconds)
@@ -156,7 +159,8 @@ class ChannelPool:
     def _fresh_header(self) -> str:
         if isinstance(self._key, str):
             return self._key
-        at, token = datetime.now(UTC), self._token
+        at = datetime.now(UTC)
+        token = self._token
         if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWAL_INTERVAL:
             self._token = token = AuthToken.make(self._organization, self._key, at=at)
         return str(token)

@@ -72,11 +72,15 @@ def split_into_pages(
     origin: str, entries: Iterable[bytes], checkpoint: bytes, *, is_last: bool
 ) -> Iterator[LogPage]:
     """Split a whole log into pages, with page boundaries that depend only on the entries."""
-    start, page, size = 0, list[bytes](), 0
+    start = 0
+    page = list[bytes]()
+    size = 0
     for data in entries:
         if size > _FULL_PAGE_BYTES:
             yield LogPage(origin=origin, start=start, entries=tuple(page), is_last=False)
-            start, page, size = start + len(page), [], 0
+            start = start + len(page)
+            page = []
+            size = 0
         page.append(data)
         size += len(data)
     yield LogPage(origin=origin, start=start, entries=tuple(page), checkpoint=checkpoint, is_last=is_last)

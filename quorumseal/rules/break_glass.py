@@ -76,7 +76,8 @@ def check_link(request: Request, state: LogState, history: LogHistory) -> None:
 
 def check_approver(name: str, ceremony: CeremonyState, state: LogState, history: LogHistory) -> None:
     """Refuse an approval if its emergency is called off, or if the regular request bars its signer."""
-    release, regular = ceremony.release, find_regular(ceremony.request, history)
+    release = ceremony.release
+    regular = find_regular(ceremony.request, history)
     is_off = is_called_off(ceremony.request, history, state.distrusted)
     require(not is_off, "break_glass.called_off", release=release)
     if regular and name in barred_approvers(ceremony, regular):
@@ -128,7 +129,8 @@ def find_ratification_time(emergency: CeremonyState, history: LogHistory) -> dat
     """Return when a break-glass release was ratified by a regular approval of the same version and files."""
     if not emergency.is_committed:
         return None
-    request, after = emergency.request, emergency.chain[-1].position
+    request = emergency.request
+    after = emergency.chain[-1].position
     for other in ceremonies_of(history, request.product, request.version):
         is_full = other.is_committed and other.request.action is Action.RELEASE
         has_same_artifacts = {*other.request.artifacts} == {*request.artifacts}

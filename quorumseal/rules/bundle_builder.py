@@ -38,7 +38,8 @@ Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 def make_bundle(ceremony: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
     """Build a committed ceremony's bundle, or raise ``release.unwitnessed`` if it lacks cosignatures."""
     require(ceremony.is_witnessed, "release.unwitnessed", release=ceremony.release)
-    policy, commit = ceremony.policy, ceremony.chain[-1]
+    policy = ceremony.policy
+    commit = ceremony.chain[-1]
     return Bundle(
         signed=load_policy(history, policy.digest).signed,
         entries=tuple(stored.entry for stored in ceremony.chain),
@@ -53,12 +54,14 @@ def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
     """
     ceremonies: list[CeremonyState] = []
     earlier = history.find(index_keys.COSIGNATURES, newest=1, before=position)
-    before, policy_of = None, cache(partial(load_policy, history))
+    before = None
+    policy_of = cache(partial(load_policy, history))
     while commits := history.find(index_keys.COMMITS, newest=1, before=before):
         commit = commits[0].entry
         if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
             break  # This request and all earlier requests had expired by then.
-        adopted, before = policy_of(commit.policy), commits[0].position
+        adopted = policy_of(commit.policy)
+        before = commits[0].position
         notes = _cosignatures_of(commits[0], history)
         if len(notes) < adopted.policy.log.threshold:
             continue
@@ -77,10 +80,12 @@ def changes_publication(before: LogState, after: LogState) -> bool:
     A decision changes nothing that is published, and neither does a release that still lacks cosignatures. A
     revocation or hold is published immediately, without waiting for witnesses (specification rule S3).
     """
-    old, new = before.cosignatures, after.cosignatures
+    old = before.cosignatures
+    new = after.cosignatures
     if before.policy.digest != after.policy.digest or old.proving != new.proving:
         return True
-    existing, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
+    existing = new.commits[: len(old.commits)]
+    added = new.commits[len(old.commits) :]
     ceremonies = (before.open_ceremonies.get(commit.request) for commit in added)
     are_all_releases = all(ceremony and ceremony.request.action.releases for ceremony in ceremonies)
     return existing != old.commits or not are_all_releases

@@ -79,7 +79,9 @@ def plan_times(
 
 def check_request_in_time(ceremony: Ceremony, deadline: datetime, state: LogState, *, at: datetime) -> None:
     """Check that a new request has time left to be approved, and that its deadline is within its limits."""
-    request, policy, release = ceremony.request, state.policy, release_name(ceremony.request)
+    request = ceremony.request
+    policy = state.policy
+    release = release_name(ceremony.request)
     require(at < policy.expires or not request.action.releases, "policy.expired", expired=policy.expires)
     ends_at = min(deadline, commit_cutoff(ceremony))
     require(at < ends_at, "request.expired", release=release, expired=ends_at)
@@ -136,8 +138,10 @@ def commits_at(ceremony_state: CeremonyState, state: LogState) -> datetime | Non
 
 def _find_quorum_time(ceremony_state: CeremonyState, state: LogState) -> datetime | None:
     """Return when the approvals that still count first formed a quorum, or None if they do not form one."""
-    ceremony, quorum_time = ceremony_state.ceremony, None
-    decisions, seats = list(ceremony.decisions), count_seats(ceremony.rule.quorum if ceremony.rule else ())
+    ceremony = ceremony_state.ceremony
+    quorum_time = None
+    decisions = list(ceremony.decisions)
+    seats = count_seats(ceremony.rule.quorum if ceremony.rule else ())
     for index in reversed(range(len(decisions))):
         if isinstance(decisions[index].decision, Approval):
             so_far = replace(ceremony, decisions=tuple(decisions))

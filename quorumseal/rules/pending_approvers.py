@@ -56,7 +56,8 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
     If phones would wait for an independent review to which nobody is invited, everyone who could provide
     that review is invited instead of the phones, even if their role is complete.
     """
-    ceremony, invited = ceremony_state.ceremony, _awaited_approvers(ceremony_state, state)
+    ceremony = ceremony_state.ceremony
+    invited = _awaited_approvers(ceremony_state, state)
     names = {name for in_role in invited.values() for name in in_role}
     phones = names - _signers_with_agents(ceremony, state.blocked)
     if not phones or has_independent_review(ceremony, state.blocked):
@@ -89,7 +90,8 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     has an agent, because nobody would be notified otherwise. They are always left out until there is an
     independent review.
     """
-    policy, rule = ceremony_state.policy, ceremony_state.ceremony.rule
+    policy = ceremony_state.policy
+    rule = ceremony_state.ceremony.rule
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)
     with_agents = invited & _signers_with_agents(ceremony_state.ceremony, state.blocked)
     if not has_independent_review(ceremony_state.ceremony, state.blocked):
@@ -142,7 +144,8 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
 
     If this tally is not approved, the request can never reach its quorum.
     """
-    request, rule = ceremony.request, ceremony.rule
+    request = ceremony.request
+    rule = ceremony.rule
     checks = frozenset(check for requirement in (rule.quorum if rule else ()) for check in requirement.checks)
     allows_passkeys = bool(possible_reviewers(ceremony, blocked))
     possible_approvals = (

@@ -60,7 +60,8 @@ def validity_of(
     ceremony_state: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
 ) -> ValidityResult:
     """Return the validity of a committed regular or break-glass release, following rules V3 to V7."""
-    ceremony, policy = ceremony_state.ceremony, state.policy
+    ceremony = ceremony_state.ceremony
+    policy = state.policy
     listed = is_listed(ceremony_state, state.inherited)
     applying = applicable_revocations(
         ceremony_state.request, revocations_of(state, history, ceremony_state.request.product), at=at
@@ -116,7 +117,8 @@ def find_void_keys(
 
 def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
     """Return whether a commit would lack its request, its quorum, or its cosignatures without these keys."""
-    ceremony, log = ceremony_state.ceremony, ceremony_state.policy.log
+    ceremony = ceremony_state.ceremony
+    log = ceremony_state.policy.log
     witnesses = sum(
         witness.name in ceremony_state.witnessed and witness.key.id not in keys for witness in log.witnesses
     )

@@ -44,7 +44,8 @@ def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> 
         address: An IP address of the URL's host, or None if the host name has not been resolved yet.
         prefixes: The URL prefixes in the signer's ``registries`` setting.
     """
-    is_configured, is_https = is_allowed(url, prefixes), urlsplit(url).scheme == "https"
+    is_configured = is_allowed(url, prefixes)
+    is_https = urlsplit(url).scheme == "https"
     if not is_configured and not is_https:
         raise HttpRequestError("the URL does not use HTTPS")
     if address is None:

@@ -135,7 +135,8 @@ class HttpClient(Frozen):
         self, method: str, url: HttpUrl, headers: Mapping[str, str], body: RequestBody = None
     ) -> Iterator[tuple[HttpResponse, Iterator[bytes]]]:
         """Send a request, and yield the response headers together with an iterator over the body's chunks."""
-        end, connection = time.monotonic() + self.seconds, HTTPConnection(url.host, url.port)
+        end = time.monotonic() + self.seconds
+        connection = HTTPConnection(url.host, url.port)
 
         def read_chunks(response: HTTPResponse) -> Iterator[bytes]:
             nonlocal end
@@ -183,7 +184,8 @@ class HttpClient(Frozen):
             end: Returns the current deadline as a ``time.monotonic()`` value. The default deadline is
                 ``seconds`` from now.
         """
-        default_deadline, finished = time.monotonic() + self.seconds, threading.Event()
+        default_deadline = time.monotonic() + self.seconds
+        finished = threading.Event()
         connected = self._connect(host, port)
         handle = connected.dup()  # Wrapping the original socket in TLS will detach its file descriptor.
 
@@ -209,7 +211,8 @@ class HttpClient(Frozen):
 
         Resolving the name again would allow DNS rebinding, where the second answer is an unchecked address.
         """
-        end, reason = time.monotonic() + self.seconds, "the host name could not be resolved"
+        end = time.monotonic() + self.seconds
+        reason = "the host name could not be resolved"
         addresses = _resolve(host, self.seconds)
         if self.check_address is not None:
             for _, address in addresses:
@@ -256,7 +259,8 @@ def fetch_chunks(url: str, *, seconds: float, same_origin: str | None = None) ->
     Raises:
         HttpRequestError: If the request fails or times out, or the final status is not 200.
     """
-    next_client, location = share_deadline(HttpClient(seconds=seconds)), ""
+    next_client = share_deadline(HttpClient(seconds=seconds))
+    location = ""
     for _ in range(MAX_REDIRECTS + 1):
         try:
             url = urljoin(url, location).partition("#")[0]

@@ -49,11 +49,17 @@ def reporting(reporter: ErrorReporter, service: str, about: str = "") -> Iterato
             return
         subject = f"{service} for {about}" if about else service
         if isinstance(error, UserFacingError):
-            reason, next_step, command = f"{subject}: {error.reason}", error.next_step, error.command
+            reason = f"{subject}: {error.reason}"
+            next_step = error.next_step
+            command = error.command
         elif isinstance(error, ModuleNotFoundError):
-            reason, next_step, command = f"{subject} cannot import {error.name}", "Reinstall Quorumseal.", ""
+            reason = f"{subject} cannot import {error.name}"
+            next_step = "Reinstall Quorumseal."
+            command = ""
         else:
-            reason, next_step, command = f"{subject} has failed", "See the application log for details.", ""
+            reason = f"{subject} has failed"
+            next_step = "See the application log for details."
+            command = ""
         if reporter.report(
             service, about, UserFacingError(SERVICE_FAILED, reason, next_step, command=command)
         ):

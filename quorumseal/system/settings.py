@@ -70,7 +70,8 @@ def edit_settings(file: Path, changes: Mapping[str, object]) -> str:
     """
     import tomlkit  # Most commands only read settings, and would start more slowly with this import.
 
-    current, document = {}, tomlkit.document()
+    current = {}
+    document = tomlkit.document()
     if file.exists():
         current = read_all_settings(file)
         document = tomlkit.parse(read_bytes(str(file), _MAX_SETTINGS_BYTES))

@@ -42,7 +42,8 @@ def fact_text(name: str, fact: Fact) -> str:
         case datetime():
             return time_text(fact)
         case tuple():
-            listed, more = ", ".join(map(quote_untrusted_name, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
+            listed = ", ".join(map(quote_untrusted_name, fact[:_MAX_LISTED]))
+            more = len(fact) - _MAX_LISTED
             return f"{listed}, and {more:,} more" if more > 0 else listed
         case str() if name == "name":
             return quote_untrusted_name(fact)
@@ -56,7 +57,8 @@ def draw_error(error: UserFacingError) -> None:
     The error code comes last, unless it would separate the next step from its command. It then follows the
     reason instead.
     """
-    screen, code = Screen(sys.stderr), f" [{error.code}]"
+    screen = Screen(sys.stderr)
+    code = f" [{error.code}]"
     screen.say(
         Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.CRITICAL,
         f"{error}.{code if error.command else ''}",

@@ -126,7 +126,8 @@ def break_word(word: str, width: int) -> list[str]:
 
     A combining accent has no width, so it stays with its letter.
     """
-    parts, taken = [""], 0
+    parts = [""]
+    taken = 0
     for character in word:
         taken += _columns_of(character)
         if parts[-1] and taken > width:

@@ -111,7 +111,8 @@ def draw_review(
         found: The findings from the approver's own computer.
         with_facts: Whether to include the findings that are only general information.
     """
-    reviewed, own = record.request(request), arrange_findings(found)
+    reviewed = record.request(request)
+    own = arrange_findings(found)
     screen.say(*request_line(record, reviewed, viewer))
     if (verdict := verdict_line(record, viewer)) != request_line(record, reviewed, viewer):
         screen.say(*verdict)
@@ -387,9 +388,11 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
     screen.line("Timeline (UTC)")
     if earlier := len(events) - len(shown):
         screen.add(f"{count_text(earlier, 'earlier event')} (use --explain to see all events)")
-    width, day = max((len(day_text(event.at)) for event in shown), default=0), ""
+    width = max((len(day_text(event.at)) for event in shown), default=0)
+    day = ""
     for event in shown:
-        before, day = day, day_text(event.at)
+        before = day
+        day = day_text(event.at)
         label = f"{day if day != before else '':>{width}} {event.at.astimezone(UTC):%H:%M}"
         screen.item(label, event_text(event))
         if event.comment is not None:

@@ -30,7 +30,8 @@ class Screen:
     """Writes lines of text to one output stream, wrapped to the stream's width."""
 
     def __init__(self, stream: TextIO, style: OutputStyle | None = None) -> None:
-        self._stream, self._style = stream, style or detect_output_style(stream, os.environ)
+        self._stream = stream
+        self._style = style or detect_output_style(stream, os.environ)
         self._width = self._style.width - len(GAP)
 
     def say(self, severity: Severity, text: str, *, indent: str = "") -> None:
@@ -82,7 +83,8 @@ class Screen:
 
     def command(self, label: str, command: str) -> None:
         """Write a label and a command to run next. The command is not wrapped, so it can be pasted."""
-        label, command = _printable(label), _printable(command)
+        label = _printable(label)
+        command = _printable(command)
         fits = not label or columns(label + GAP + command) <= self._style.width
         self._write([label + GAP + command] if fits else [*wrap(label, self._style.width), GAP + command])
 
@@ -129,7 +131,8 @@ def open_ended_meter(label: str) -> Callable[[int | None], None]:
 def _meter(format_progress: Callable[[int, int], str]) -> Progress:
     if not sys.stderr.isatty() or os.environ.get("TERM") == "dumb":
         return no_progress
-    last, is_drawn = time.monotonic(), False
+    last = time.monotonic()
+    is_drawn = False
 
     def show(done: int, total: int) -> None:
         nonlocal last, is_drawn
@@ -139,7 +142,8 @@ def _meter(format_progress: Callable[[int, int], str]) -> Progress:
         text = format_progress(done, total) if done < total else ""
         if text or is_drawn:
             # Update the state before writing. Otherwise, Ctrl+C could leave a meter that is never erased.
-            last, is_drawn = now, bool(text)
+            last = now
+            is_drawn = bool(text)
             sys.stderr.write(f"\r\x1b[K{text}")
             sys.stderr.flush()
 

@@ -62,7 +62,8 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
     A release gets a check mark only if it has no warnings and no exceptions. If ``brief`` is true, the
     phrase is shortened for use in a list.
     """
-    verdict, main = record.verdict, record.request(record.main_request)
+    verdict = record.verdict
+    main = record.request(record.main_request)
     until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
     warnings = verdict.critical_count + verdict.warning_count
     bundle = "" if brief else ", and its bundle is ready"

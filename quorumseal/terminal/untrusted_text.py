@@ -140,7 +140,8 @@ def _escape_byte(byte: int) -> str:
 
 def visible(text: str, *, limit: int = MAX_UNTRUSTED_CHARS) -> str:
     """Escape untrusted text for display on one line, and truncate it after ``limit`` input characters."""
-    line, rest = _escape(text[:limit]), len(text) - limit
+    line = _escape(text[:limit])
+    rest = len(text) - limit
     return line if rest <= 0 else f"{line}⟨… {rest} more character{'s' if rest > 1 else ''}⟩"
 
 
@@ -155,7 +156,8 @@ def _escape(text: str) -> str:
 
 def _escape_characters(text: str) -> Iterator[str]:
     """Yield each allowed character unchanged, and each other character as its code point in brackets."""
-    base, marks = "", 0
+    base = ""
+    marks = 0
     for character in text:
         if category(character)[0] == "M":
             marks += 1
@@ -164,7 +166,8 @@ def _escape_characters(text: str) -> Iterator[str]:
             base = composed if len(composed) == 1 else base
         else:
             script = script_of(character)
-            base, marks = character if script else "", 0
+            base = character if script else ""
+            marks = 0
             is_allowed = " " <= character <= "~" or bool(script) or character in PUNCTUATION
         yield character if is_allowed else f"⟨U+{ord(character):04X}⟩"
 

@@ -60,7 +60,8 @@ def check_accepted(ceremony: Ceremony, policies: Sequence[Policy], blocked: froz
         policies: The policies from the accepted one to the active one.
         blocked: The IDs of the blocked keys, whose approvals do not count.
     """
-    request, own = ceremony.request, ceremony.policy
+    request = ceremony.request
+    own = ceremony.policy
     require(has_same_terms(request, own, policies[0]), "share.unaccepted")
     approvers = accepted_approvers(policies, request.product)
 

@@ -82,7 +82,8 @@ def lagrange_coefficient(number: int, numbers: Iterable[int]) -> bytes:
     """Return the Lagrange coefficient at zero for participant ``number`` among participants ``numbers``."""
     numerator = denominator = 1
     for other in set(numbers) - {number}:
-        numerator, denominator = numerator * other % ORDER, denominator * (other - number) % ORDER
+        numerator = numerator * other % ORDER
+        denominator = denominator * (other - number) % ORDER
     return write_scalar(numerator * pow(denominator, -1, ORDER))
 
 
@@ -105,7 +106,8 @@ class Nonces:
 
     def spend(self) -> tuple[bytes, bytes]:
         """Return the hiding and binding nonces, and discard them so that a second call raises an error."""
-        secrets, self._secrets = self._secrets, []
+        secrets = self._secrets
+        self._secrets = []
         if not secrets:
             raise ThresholdKeyError("these nonces have already been used")
         return secrets[0], secrets[1]
@@ -129,7 +131,8 @@ class SigningRound(Frozen, kw_only=False):
         """Return the bytes that are hashed to derive a participant's binding factor (section 4.4)."""
         signers = sorted(self.commitments)
         listed = b"".join(write_scalar(signer) + self.commitments[signer] for signer in signers)
-        message, commitments = _hash(_CONTEXT, b"msg", self.message), _hash(_CONTEXT, b"com", listed)
+        message = _hash(_CONTEXT, b"msg", self.message)
+        commitments = _hash(_CONTEXT, b"com", listed)
         return self.key + message + commitments + write_scalar(number)
 
     def binding_factor(self, number: int) -> bytes:

@@ -25,7 +25,8 @@ def create_share(
 ) -> tuple[bytes, PublicShare]:
     """Return a new secret share, and the point and proof that its holder publishes."""
     secret = frost.reduce_scalar(randomness(64))
-    point, nonces = frost.multiply_base(secret), frost.Nonces(secret, randomness)
+    point = frost.multiply_base(secret)
+    nonces = frost.Nonces(secret, randomness)
     # With one participant, FROST is plain Ed25519 signing with a scalar, for which libsodium has no function.
     signing = frost.SigningRound(point, _proof_message(organization, product, holder), {1: nonces.commitment})
     proof = signing.aggregate({1: signing.sign_share(1, secret, nonces)})

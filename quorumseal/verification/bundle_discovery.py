@@ -77,7 +77,8 @@ def check_bundle_name(path: str, request: Request) -> None:
     File names are not signed. Without this check, a mirror could serve an old release with its bundle
     renamed to look like the latest version.
     """
-    product, version = request.product, request.version
+    product = request.product
+    version = request.version
     name = without_browser_marks(os.path.basename(path)).removesuffix(SUFFIX)
     name = name.replace("%40", "@")  # ``curl -O`` does not decode the "@" in a URL.
     if "@" in name:

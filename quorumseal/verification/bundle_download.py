@@ -24,11 +24,13 @@ def fetch_bundles(context: TrustContext, options: VerifyOptions) -> Iterator[tup
     """
     from quorumseal.system.http_client import HttpRequestError, fetch
 
-    organization, failures = context.trust.organization, []
+    organization = context.trust.organization
+    failures = []
     if context.trust.status_url is None:
         next_step = f"Download the bundle from {organization} yourself, and omit --fetch."
         raise UserFacingError("usage.arguments", "--fetch needs a trust file with a status_url", next_step)
-    status_url, release = urlsplit(context.trust.status_url), f"{options.product}@{options.version}"
+    status_url = urlsplit(context.trust.status_url)
+    release = f"{options.product}@{options.version}"
     names = f"{release}{SUFFIX}", f"{release}@break-glass{SUFFIX}"
     for name in names:
         path = f"{status_url.path.rpartition('/')[0]}/{quote(name, safe='@', errors='replace')}"
@@ -53,7 +55,8 @@ def missing_bundle_error(context: TrustContext, options: VerifyOptions) -> UserF
     The release is not guessed from the file names, because a mirror can choose them.
     """
     reason = "no bundle for it was found in the same directory"
-    product, version = options.product or "PRODUCT", options.version or "VERSION"
+    product = options.product or "PRODUCT"
+    version = options.version or "VERSION"
     if not options.typed or context.trust.status_url is None:
         next_step = (
             f"Download the bundle ({visible(f'{product}@{version}')}{SUFFIX}) from "

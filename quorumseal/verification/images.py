@@ -66,7 +66,8 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
 def _verify_with_bundle(
     data: bytes, address: str, digest: str, context: TrustContext, options: VerifyOptions
 ) -> VerificationResult:
-    at, source = options.at, options.bundle or _IN_REGISTRY
+    at = options.at
+    source = options.bundle or _IN_REGISTRY
     inputs = options.inputs_for((), needs_files=False)
     with explaining_bundle(options.bundle or "bundle", inputs, context, at):
         release = verify(data, context.trust, inputs, status=context.status, at=at)
@@ -97,7 +98,8 @@ def _match(
     prevents an attacker from serving one approved image under the name of another, or an old image under a
     newer version's tag.
     """
-    request, published = ceremony.request, published_images(ceremony.request, ceremony.policy)
+    request = ceremony.request
+    published = published_images(ceremony.request, ceremony.policy)
     release = f"{request.product} {request.version}"
     images = [(image, found) for image in published if (found := find_reference(image))]
     same_name = [image for image in images if _last_part(image[1]) == _last_part(requested)]

@@ -74,7 +74,8 @@ class VerificationResult(Frozen):
     @property
     def platform_signed(self) -> tuple[str, ...]:
         """The paths of the files that no quorum approved, and that only the release key vouches for."""
-        approved, pairs = set(self.request.artifacts), zip(self.files, self.release.artifacts, strict=True)
+        approved = set(self.request.artifacts)
+        pairs = zip(self.files, self.release.artifacts, strict=True)
         unapproved = (file.path for file, subject in pairs if subject not in approved)
         return tuple(unapproved) if self.copied_by else ()
 

@@ -19,7 +19,8 @@ from quorumseal.verification.trust_context import TrustContext
 
 def has_dangerous_root(release: VerifiedRelease, bundle: bytes, context: TrustContext) -> bool:
     """Return whether the consumer still accepts a retired root whose former keys could forge a release."""
-    oldest, newest = context.saved_root or context.trust.root, release.newest_policy.root
+    oldest = context.saved_root or context.trust.root
+    newest = release.newest_policy.root
     if oldest == newest:
         return False
     # The kernel has verified the roots of whichever file has the newest root, but not those of the other.

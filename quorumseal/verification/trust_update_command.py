@@ -77,7 +77,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    at, warnings = options.at or datetime.now(UTC), at_warnings(options.at)
+    at = options.at or datetime.now(UTC)
+    warnings = at_warnings(options.at)
     try:
         update = update_trust(
             options.trust, options.status, at=at, require_post_quantum=options.require_post_quantum
@@ -108,12 +109,14 @@ def update_trust(
     Raises:
         UserFacingError: If the status file is invalid, is too old, or conflicts with the saved status file.
     """
-    data, name = _get_status(status_path, read_trust_file(trust_path)), status_path or FETCHED_STATUS_NAME
+    data = _get_status(status_path, read_trust_file(trust_path))
+    name = status_path or FETCHED_STATUS_NAME
     # The trust file is read again, so that a server that stalls cannot make this run undo another update.
     before = read_trust_file(trust_path)
     trust = replace(before, post_quantum_required=True) if require_post_quantum else before
     offered = open_status_file(data, name, trust)
-    saved, saved_path = read_saved_status(trust_path, trust), saved_status_path(trust_path)
+    saved = read_saved_status(trust_path, trust)
+    saved_path = saved_status_path(trust_path)
     with explaining(organization=trust.organization, document=name, kept=saved_path, now=at):
         check_fresh(offered, trust, at=at)
         require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
@@ -198,7 +201,9 @@ def _describe_omitted(update: TrustUpdate) -> tuple[str, ...]:
 
 
 def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
-    screen, status, organization = Screen(sys.stdout), update.status, update.after.organization
+    screen = Screen(sys.stdout)
+    status = update.status
+    organization = update.after.organization
     verb = "already pins" if update.after == update.before else "now pins"
     headline = f"{shell_quote(path)} {verb} this root of trust and policy for {organization}:"
     screen.say(Severity.PROVED, headline)

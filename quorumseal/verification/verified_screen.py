@@ -20,9 +20,11 @@ from quorumseal.verification.verify import describe_paths
 
 def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[str]) -> None:
     """Show which release the files belong to, who approved it, and any waived checks or renamed files."""
-    release, organization = verified.release, verified.trust_context.trust.organization
+    release = verified.release
+    organization = verified.trust_context.trust.organization
     what = f"{describe_paths(paths)} is" if len(paths) == 1 else f"{len(verified.files):,} files are from"
-    what, day = f"{what} {verified.product} {verified.version}", day_text(release.commit.entry.at)
+    what = f"{what} {verified.product} {verified.version}"
+    day = day_text(release.commit.entry.at)
     if until := verified.provisional_until:
         screen.say(
             Severity.WARNING,
@@ -106,7 +108,8 @@ def revocations_line(verified: VerificationResult, *, at: datetime) -> tuple[Sev
 def verified_json(verified: VerificationResult) -> dict[str, object]:
     """Return the fields that ``verify --json`` prints for a verified release, except files and warnings."""
     release = verified.release
-    ceremony, revoked = release.commit.ceremony, {key.id for key in release.newest_policy.revoked_keys}
+    ceremony = release.commit.ceremony
+    revoked = {key.id for key in release.newest_policy.revoked_keys}
     approvals = [
         (signed.decision.signer, signed.key)
         for signed in ceremony.decisions

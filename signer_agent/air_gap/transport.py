@@ -31,7 +31,8 @@ class OfflineTransport:
     """
 
     def __init__(self, source: str | None, out: str | None) -> None:
-        self.source, self.out = source, out
+        self.source = source
+        self.out = out
         self._pages: Iterator[LogPage] = iter(())
         self._expected: tuple[str, int] | None = None
         """The origin and start index of the next sequential read, which needs no rescan of the file."""
@@ -46,7 +47,8 @@ class OfflineTransport:
         return page
 
     def _read_pages_after(self, origin: str | None, start: int) -> Iterator[LogPage]:
-        pages, tree = (item for item in self._read() if isinstance(item, LogPage)), Frontier()
+        pages = (item for item in self._read() if isinstance(item, LogPage))
+        tree = Frontier()
         for page in pages if origin else ():
             if page.origin != origin:
                 if page.is_last:  # The file does not contain the requested log.
@@ -107,7 +109,8 @@ class OfflineTransport:
         raise _needs_network("This command")
 
     def close(self) -> None:
-        self._pages, self._expected = iter(()), None
+        self._pages = iter(())
+        self._expected = None
 
     def read_output_file(self) -> tuple[str, list[Item]]:
         """Return the path of the ``--out`` file and the items that the file already contains.

@@ -58,9 +58,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    release, sources = options.release, ArtifactSources(paths=tuple(options.files))
+    release = options.release
+    sources = ArtifactSources(paths=tuple(options.files))
     with open_context(options, needs_coordinator=False) as context:
-        group, screen = context.choose_group(release, options.request), context.screen
+        group = context.choose_group(release, options.request)
+        screen = context.screen
         ceremony = choose_next(context, group)
         review, regular = review_with_partner(context.agent, ceremony, sources)
         record = context.record(release)
@@ -77,7 +79,8 @@ def run(options: Options) -> int:
 
             diff = show_release_diff(context, review, as_json=context.as_json)
         if context.as_json:
-            digest, findings = ceremony.request.digest, plain(review.findings)
+            digest = ceremony.request.digest
+            findings = plain(review.findings)
             more = {"diff": diff, "targets": plain(publication_targets(context.agent, ceremony.request))}
             more["seen_other_files"] = has_seen_other_files(context, ceremony.request)
             print_json({"record": plain(record), "request": digest, "findings": findings, **more})
@@ -113,7 +116,8 @@ def run(options: Options) -> int:
 
 def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str, str]:
     """Return the next command's label, verb, and arguments. Never suggest an approval that would fail."""
-    request, codes = review.request, {finding.code for finding in review.warnings}
+    request = review.request
+    codes = {finding.code for finding in review.warnings}
     which = ReleaseId.of(request).argument + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review the request again:", "review", which

@@ -38,7 +38,8 @@ def _merge(same_code: list[Finding]) -> Finding:
     """Give each finding an equal share of the details, so that a long one cannot push out the others."""
     worst = same_code[0]
     groups = [*dict.fromkeys(finding.details for finding in same_code if finding.message == worst.message)]
-    total, limit = sum(map(len, groups)), worst.max_details
+    total = sum(map(len, groups))
+    limit = worst.max_details
     if worst.code in FILE_LISTS:  # ``arrange_findings`` has to notice if such a list does not fit.
         limit = total
     share = limit if total <= limit else max(limit // len(groups), 1)

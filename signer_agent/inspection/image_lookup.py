@@ -91,7 +91,8 @@ class ImageDescriptions(Document):
 
 def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
     """Return one description for each query. A failure is reported in the description instead of raised."""
-    request, seconds = write_file(ImageQueries(images=tuple(queries))), 2 * MAX_DESCRIPTION_SECONDS
+    request = write_file(ImageQueries(images=tuple(queries)))
+    seconds = 2 * MAX_DESCRIPTION_SECONDS
     with suppress(QuorumsealError):
         response = run_worker(
             _WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds, variables=_REGISTRY_VARIABLES

@@ -40,7 +40,8 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
     By default, an image is named after its repository path. If two images have the same path, their names
     also include the registry.
     """
-    end, paths = time.monotonic() + MAX_DESCRIPTION_SECONDS, Counter[str]()
+    end = time.monotonic() + MAX_DESCRIPTION_SECONDS
+    paths = Counter[str]()
     for image_query in queries:
         with suppress(ImageError):
             paths[read_reference(image_query.address).repository] += 1
@@ -57,7 +58,8 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
 
 def _describe(query: ImageQuery, reference: ImageReference, name: str, seconds: float) -> ImageDescription:
     allowlist = None if query.registries is None else Allowlist(prefixes=query.registries)
-    repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
+    repository = Repository(reference, allowlist=allowlist, seconds=seconds)
+    earlier = None
     image = inspect_image(repository, reference.tag_or_digest)
     artifacts = requested_image(reference, image, name).subjects
     try:

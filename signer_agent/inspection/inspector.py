@@ -32,7 +32,8 @@ def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
     An unexpected exception becomes a critical finding, so that a crash cannot make a release look harmless.
     """
     started = time.monotonic()
-    evaluation, findings = InspectionResult(), list[Finding]()
+    evaluation = InspectionResult()
+    findings = list[Finding]()
     try:
         findings += list_sandbox_findings()
         evaluation = evaluate_evidence(inputs, until=started + seconds / 2)
@@ -40,7 +41,8 @@ def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
         findings.extend(compare_release(inputs, until=started + seconds))
     except Exception as error:  # A malicious release may cause errors that we did not anticipate.
         findings.append(critical("not-compared", "Inspection failed with an error", [type(error).__name__]))
-    arranged, failed = arrange_findings(merge_findings(findings)), INSPECTED_CHECKS - evaluation.checks
+    arranged = arrange_findings(merge_findings(findings))
+    failed = INSPECTED_CHECKS - evaluation.checks
     return InspectionResult(findings=arranged, checks=evaluation.checks, failed=failed)
 
 

@@ -48,7 +48,8 @@ class Versions(Frozen, kw_only=False):
 
     def previous_name(self, name: str) -> str:
         """Return the name that a file had in the previous release, if only the version in it has changed."""
-        old, new = self.old.removeprefix("v"), self.new.removeprefix("v")
+        old = self.old.removeprefix("v")
+        new = self.new.removeprefix("v")
         return name.replace(new, old) if old[:1].isdigit() and new[:1].isdigit() else name
 
 

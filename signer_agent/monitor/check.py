@@ -65,7 +65,9 @@ class Monitor:
     """Checks locations, and records what they serve in a ledger."""
 
     def __init__(self, fetcher: Fetcher, ledger: Ledger) -> None:
-        self.ledger, self._fetcher, self._releases = ledger, fetcher, ReleaseReader()
+        self.ledger = ledger
+        self._fetcher = fetcher
+        self._releases = ReleaseReader()
 
     def check(self, context: AgentContext) -> Report:
         """Compare the locations in the policy with the approvals in the log."""
@@ -77,13 +79,15 @@ class Monitor:
             state, history = context.stored_log()
             if (targets := monitored_targets(state)).keys() <= listings.keys():
                 break
-        at, shipped = datetime.now(UTC), load_shipped(context, state)
+        at = datetime.now(UTC)
+        shipped = load_shipped(context, state)
         findings = list(log_findings(state, at=at))
         findings += [sync_finding(sync_error, state)] if sync_error else []
         findings += [NO_SHIPPED_LIST] if shipped is None else []
         judges = []
         for text, own in targets.items():
-            releases, revocations = list[Release](), list[Revocation]()
+            releases = list[Release]()
+            revocations = list[Revocation]()
             for target in own:
                 releases += self._releases.releases_for(target, state, history, at=at)
                 revocations += active_revocations(target, state, history, at=at)
@@ -106,7 +110,8 @@ class Monitor:
     def _check_locations(
         self, judges: list[Judge], listings: dict[str, Listing]
     ) -> tuple[list[Row], list[Finding]]:
-        rows, findings = list[Row](), list[Finding]()
+        rows = list[Row]()
+        findings = list[Finding]()
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
             checks = [pool.submit(self._check_location, own, listings[own.location.text]) for own in judges]
         for judge, check in zip(judges, checks, strict=True):
@@ -120,7 +125,8 @@ class Monitor:
 
     def _check_location(self, judge: Judge, listing: Listing) -> tuple[list[Row], list[Finding]]:
         """Add a listing to the earlier sightings, download what is needed, judge each item, and save it."""
-        location, at = judge.location, datetime.now(UTC)
+        location = judge.location
+        at = datetime.now(UTC)
         known = self.ledger.load_sightings(location.text)
         sightings = merge(known, judge.without_ordinary_branches(listing, known), at=at)
         failures = list(hash_items(self._fetcher, judge, sightings))

@@ -60,9 +60,11 @@ def run(options: Options) -> int:
     screen = Screen(sys.stdout)
     if options.accept:
         return _accept(report, options.label, screen, yes=options.yes)
-    critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
+    critical = report.having(Severity.CRITICAL)
+    unknown = report.having(Severity.UNKNOWN)
     if options.json:
-        findings, items = plain(report.findings), plain([_item_fields(row) for row in report.rows])
+        findings = plain(report.findings)
+        items = plain([_item_fields(row) for row in report.rows])
         print_json({"done": not unknown, "locations": report.locations, "findings": findings, "items": items})
     else:
         _draw(report, screen)
@@ -76,7 +78,8 @@ def run(options: Options) -> int:
 
 def _item_fields(row: Row) -> dict[str, object]:
     """Describe an item and its approval for ``--json``."""
-    seen, item = row.seen, row.seen.item
+    seen = row.seen
+    item = row.seen.item
     ceremony = row.release.ceremony if row.release else None
     served = "no" if not seen.is_served else "withdrawn" if item.is_withdrawn else "yes"
     values: list[object] = [row.location.text, *item.key, row.status, row.reason, served, seen.since]
@@ -89,7 +92,8 @@ def _item_fields(row: Row) -> dict[str, object]:
 
 
 def _draw(report: Report, screen: Screen) -> None:
-    critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
+    critical = report.having(Severity.CRITICAL)
+    unknown = report.having(Severity.UNKNOWN)
     places = count_text(len(report.locations), "location")
     if critical:
         headline = f"The monitor has {count_text(len(critical), 'critical finding')} for {places}."

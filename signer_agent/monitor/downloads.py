@@ -23,7 +23,8 @@ _HEADERS: Final = {"Accept": "application/octet-stream"}
 
 def hash_items(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> Iterator[Exception]:
     """Hash the served items that have an approved version and no known hash. Yield the errors."""
-    deadline, opened = time.monotonic() + MAX_LOCATION_SECONDS, dict[str, Item]()
+    deadline = time.monotonic() + MAX_LOCATION_SECONDS
+    opened = dict[str, Item]()
     for key, seen in sightings.items():
         item = seen.item
         is_unchecked = item.problem == NOT_UNPACKED and judge.has_approved(item.sha256)

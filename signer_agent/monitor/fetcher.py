@@ -69,7 +69,8 @@ class Fetcher:
 
     def get_listing(self, url: str, accept: str, *, deadline: float) -> HttpResponse:
         """Return a decompressed response, which is the previous one if the server says nothing changed."""
-        cached, headers = self._cache.get(url), {"Accept": accept, "Accept-Encoding": "gzip"}
+        cached = self._cache.get(url)
+        headers = {"Accept": accept, "Accept-Encoding": "gzip"}
         headers |= {"If-None-Match": cached.headers["etag"]} if cached else {}
         response = self.get(url, headers, deadline=deadline, max_bytes=MAX_LISTING_BYTES)
         if cached and response.status == HTTPStatus.NOT_MODIFIED:
@@ -87,7 +88,8 @@ class Fetcher:
     def get(self, url: str, headers: Mapping[str, str], *, deadline: float, max_bytes: int) -> HttpResponse:
         """Return a successful response. Raise ``CannotTellError`` or ``HttpRequestError`` otherwise."""
         for redirects in range(MAX_REDIRECTS + 1):
-            address, check = parse_http_url(url), partial(check_address, url, prefixes=self.prefixes)
+            address = parse_http_url(url)
+            check = partial(check_address, url, prefixes=self.prefixes)
             check(None)
             self.check_retry_time(address.authority)
             sent = {"User-Agent": "quorumseal-monitor", **headers}

@@ -105,11 +105,14 @@ class Judge:
         shipped: ShippedList,
         tags_start_requests: bool = False,
     ) -> None:
-        self.location, self._shipped, self._tags_start_requests = location, shipped, tags_start_requests
+        self.location = location
+        self._shipped = shipped
+        self._tags_start_requests = tags_start_requests
         self.releases = sorted(releases, key=lambda release: _version_numbers(release.version))
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
         self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
-        self._listed_names, self._kept_names = set[str](), set[str]()
+        self._listed_names = set[str]()
+        self._kept_names = set[str]()
         self._bad_names = defaultdict[str, list[str]](list)
         for (listed, name, fingerprint), label in shipped.items():
             if listed == location.text:
@@ -221,7 +224,8 @@ class Judge:
 
     def judge_all(self, sightings: Sightings) -> list[Row]:
         """Return the rows for all items, in the order in which the monitor first saw them."""
-        rows, good_names = [], set[str]()
+        rows = []
+        good_names = set[str]()
         for seen in sorted(sightings.values(), key=lambda seen: (seen.since, seen.item.name)):
             rows.append(row := self._judge(seen, was_approved=seen.item.name in good_names))
             good_names |= {seen.item.name} if row.release else set()
@@ -255,7 +259,8 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
 
     ``same_name`` has the acceptable and held rows with this name, and ``served`` has all served names.
     """
-    seen, item = row.seen, row.seen.item
+    seen = row.seen
+    item = row.seen.item
     is_available = seen.is_served and not item.is_withdrawn
     if row.status is Status.UNAPPROVED:
         if item.fingerprint == REMOVED:
@@ -310,7 +315,8 @@ def _is_newer(other: Row, row: Row) -> bool:
     """
     if other.release is None or row.release is None:
         return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
-    theirs, ours = other.release, row.release
+    theirs = other.release
+    ours = row.release
     is_later = theirs.approved_at > ours.approved_at and theirs.version != ours.version
     return is_later and _version_numbers(theirs.version) >= _version_numbers(ours.version)
 
@@ -322,12 +328,14 @@ def _version_numbers(version: str) -> list[int]:
 
 def delivery_warnings(judge: Judge, rows: Sequence[Row], *, at: datetime) -> Iterator[str]:
     """Yield a warning for each valid release whose receipts disagree with what the location has served."""
-    served, outcomes = {row.seen.item.sha256 for row in rows}, defaultdict[str, list[Receipt]](list)
+    served = {row.seen.item.sha256 for row in rows}
+    outcomes = defaultdict[str, list[Receipt]](list)
     for release in judge.releases:
         receipts = release.ceremony.declarations(Receipt)
         outcomes[release.ceremony.release] += [own for own in receipts if own.target == release.target.name]
     for release in (release for release in judge.releases if release.is_valid and release.target.publisher):
-        name, found = release.ceremony.release, release.artifacts.keys() & served
+        name = release.ceremony.release
+        found = release.artifacts.keys() & served
         receipts = outcomes[name]
         expected = published_targets(settings_of(release.ceremony.policy), release.target.product)
         has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)

@@ -36,7 +36,8 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
             raise
         # No outage looks like this. An uploader can nest metadata so deeply that only npm can still parse it,
         # and hide a version behind it. The item makes this a critical finding that outlasts the version.
-        name, problem = "(unknown)", "its metadata is nested too deeply"
+        name = "(unknown)"
+        problem = "its metadata is nested too deeply"
         yield Item(name=name, fingerprint=fingerprint_of(problem), version=name, problem=problem)
         raise CannotTellError(problem) from None
     yield from versions.values()

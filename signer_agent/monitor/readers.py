@@ -38,7 +38,8 @@ def read_location(location: Location, fetcher: Fetcher, known_tags: Sequence[str
 
     An image's ``known_tags`` are read first, in their order, because a flood of tags could use up the time.
     """
-    items, error = list[Item](), ""
+    items = list[Item]()
+    error = ""
     try:
         for item in _read_items(location, fetcher, known_tags):
             if _CONTROL.search(item.name + item.version) or not _DIGEST.fullmatch(item.fingerprint):
@@ -104,12 +105,14 @@ class _IndexPage(HTMLParser):
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         if tag == "a" and (href := dict(attrs).get("href")):
             link = urlsplit(href)
-            name, sha256 = unquote(link.path.rpartition("/")[2]), link.fragment.removeprefix("sha256=")
+            name = unquote(link.path.rpartition("/")[2])
+            sha256 = link.fragment.removeprefix("sha256=")
             self.files.append((name, sha256, "data-yanked" in dict(attrs)))
 
 
 def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
-    accept, page = "application/vnd.pypi.simple.v1+json, text/html;q=0.1", _IndexPage()
+    accept = "application/vnd.pypi.simple.v1+json, text/html;q=0.1"
+    page = _IndexPage()
     response = get(f"{url}/{re.sub(r'[-_.]+', '-', name).lower()}/", accept)
     if "json" in response.headers.get("content-type", ""):
         files = json.loads(response.body)["files"]
@@ -142,13 +145,15 @@ class _MonitoredRepository(Repository):
     """A repository client that lists tags, and obeys ``Retry-After``."""
 
     def __init__(self, location: Location, fetcher: Fetcher) -> None:
-        reference, self._fetcher = read_reference(location.name), fetcher
+        reference = read_reference(location.name)
+        self._fetcher = fetcher
         deadline = fetcher.wait_for_turn(urlsplit(f"//{reference.host}").hostname or "")
         allowlist = Allowlist(prefixes=fetcher.prefixes)
         super().__init__(reference, allowlist=allowlist, seconds=deadline - time.monotonic())
 
     def list_tags(self) -> list[str]:
-        tags, pages = list[str](), ["tags/list?n=1000"]
+        tags = list[str]()
+        pages = ["tags/list?n=1000"]
         while pages and len(tags) <= MAX_ITEMS:
             response = self._check_status(self._call("GET", pages.pop(), max_bytes=16 << 20), 200)
             tags += json.loads(response.body)["tags"] or ()

@@ -60,7 +60,8 @@ class Watcher:
     """Checks the policy's targets at an interval, and tells the terminal and each channel what it finds."""
 
     def __init__(self, context: AgentContext) -> None:
-        self._context, self._monitor = context, open_monitor(context)
+        self._context = context
+        self._monitor = open_monitor(context)
         self._settings = read_monitor_settings(context)
         self._channels: dict[str, Channel | None] = {"": None}
         """The channels by name. The one without a name is the terminal."""
@@ -83,7 +84,8 @@ class Watcher:
         with reporting(self._context, "monitor", "the check"):
             report = self._monitor.check(self._context)
             findings = [found for found in report.findings if found.severity is not Severity.FACT]
-        at, (state, history) = datetime.now(UTC), self._context.stored_log()
+        at = datetime.now(UTC)
+        (state, history) = self._context.stored_log()
         is_complete = all(finding.severity is not Severity.UNKNOWN for finding in findings)
         self._complete_at = at if is_complete else self._complete_at
         findings += _news(state, history)
@@ -145,14 +147,17 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
     Returns:
         The errors for individual recipients, if the message reached at least one other recipient.
     """
-    organization, (kind, noun) = state.root.organization, _KINDS[findings[0].severity]
+    organization = state.root.organization
+    (kind, noun) = _KINDS[findings[0].severity]
     lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
     lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
     subject = f"Registry monitor: {count_text(len(findings), noun)}"
     about = fingerprint_of(organization, str(at), lines)
-    to, paragraphs = everybody(state), (" ".join(lines)[:2500],)
+    to = everybody(state)
+    paragraphs = (" ".join(lines)[:2500],)
     notification = Notification(kind=kind, about=about, at=at, to=to, subject=subject, paragraphs=paragraphs)
-    groups, failures = list(channel.group(sorted(filter(channel.reaches, notification.to)))), []
+    groups = list(channel.group(sorted(filter(channel.reaches, notification.to))))
+    failures = []
     for names in groups:
         message = Message(
             id=fingerprint_of(about, names),

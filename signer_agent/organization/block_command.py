@@ -63,7 +63,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    screen, name = open_screen(as_json=options.json), options.name
+    screen = open_screen(as_json=options.json)
+    name = options.name
     with open_agent(options) as agent:
         state = agent.sync()
         keys = _choose_keys(agent, state, name, options.key)
@@ -119,7 +120,8 @@ def _block(
     Returns:
         Whether the coordinator now rejects this agent because the user blocked their own keys.
     """
-    state, ids = agent.state, frozenset(key.id for key in keys)
+    state = agent.state
+    ids = frozenset(key.id for key in keys)
     reasons = [attach(reason.encode())] if reason else []
     block = KeyBlock(
         signer=agent.settings.name,

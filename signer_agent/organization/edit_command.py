@@ -179,7 +179,9 @@ def propose(
 
 
 def _propose_new_log(agent: Agent, options: Options) -> int:
-    context, before, at = proposals.read_policy_context(agent), options.retire_before, now()
+    context = proposals.read_policy_context(agent)
+    before = options.retire_before
+    at = now()
     retired = select_retired(context, before, set(options.keep)) if before else set()
     origin = f"{context.state.root.organization}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
     proposal = draft_new_log(context, retired, origin=origin, at=at)

@@ -100,7 +100,8 @@ def undoing_refused_enrollment(home: AgentHome, invitation: Invitation, patterns
     def matching() -> set[Path]:
         return {path for pattern in patterns.split() for path in home.directory.glob(pattern)}
 
-    before, had_directory = matching(), home.directory.exists()
+    before = matching()
+    had_directory = home.directory.exists()
     settings = (home.settings_file, home.directory / _CERTIFICATE)
     saved = {str(path): read_bytes(str(path), MAX_DOCUMENT_BYTES) for path in settings if path in before}
     try:
@@ -151,7 +152,8 @@ def record_enrollment(agent: Agent, invitation: Invitation) -> None:
 
 
 def is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
-    marker, voucher = str(home.directory / _ENROLLED), Key.of(invitation.key.public)
+    marker = str(home.directory / _ENROLLED)
+    voucher = Key.of(invitation.key.public)
     return os.path.lexists(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode()
 
 

@@ -124,7 +124,8 @@ def confirm_new_keys(
     options: PolicyEditOptions,
 ) -> None:
     """Fail unless the owners have confirmed all new keys in a proposal, through ``--key`` or at a prompt."""
-    replies, own = {*options.confirmed}, own_replies(agent)
+    replies = {*options.confirmed}
+    own = own_replies(agent)
     find_missing = partial(
         find_unconfirmed_keys, proposal, state, agent.history, enrollments, lost=options.new_keys_for
     )

@@ -100,7 +100,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    home, screen = AgentHome.find(options.home), open_screen(as_json=options.json)
+    home = AgentHome.find(options.home)
+    screen = open_screen(as_json=options.json)
     is_air_gapped = bool(options.out or options.source)
     is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
     invitation, sent = (None, None) if is_resuming else _read_invitation(options.line)
@@ -139,9 +140,12 @@ def _join_first_time(
         enroll(agent, invitation)
         record_enrollment(agent, invitation)
     # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
-    code, is_code_sent, inviter = options.code, options.line not in (None, "-"), None
+    code = options.code
+    is_code_sent = options.line not in (None, "-")
+    inviter = None
     if sent is not None and code is None and not options.yes:
-        code, inviter = sent.code, sent.inviter
+        code = sent.code
+        inviter = sent.inviter
     confirmation = JoinConfirmation(
         agent, screen, code=code, is_code_sent=is_code_sent, inviter=inviter, yes=options.yes
     )
@@ -173,7 +177,8 @@ def _use_invitation(
     agent: Agent, screen: Screen, options: Options, invitation: Invitation, sent: SentCode | None
 ) -> None:
     """Enroll if necessary, and save the invitation's address once the log and the codes have been checked."""
-    choice, is_unused = KeyOptions.of(options), not is_enrolled_by(agent.home, invitation)
+    choice = KeyOptions.of(options)
+    is_unused = not is_enrolled_by(agent.home, invitation)
     if choice.passphrase_file is not None:
         agent.settings = replace(agent.settings, passphrase_file=choice.passphrase_file)
     enrolls = is_unused and needs_to_enroll(agent)
@@ -253,7 +258,9 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
 
 
 def _report_joined(agent: Agent, state: LogState, screen: Screen, *, is_invited: bool, as_json: bool) -> None:
-    settings, home, unlisted = agent.settings, agent.home, find_unlisted_keys(agent)
+    settings = agent.settings
+    home = agent.home
+    unlisted = find_unlisted_keys(agent)
     reply = reply_of(settings.name, unlisted, state) if unlisted else None
     if as_json:
         answer = {"done": True, "listed": is_listed(agent), "code": format_log_verification_code(state)}
@@ -270,7 +277,8 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, is_invited:
 def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     release_rules = (rule for rule in state.policy.rules if rule.action is Action.RELEASE)
     product = min(product for rule in release_rules for product in rule.products)
-    organization, name = state.root.organization, agent.settings.name
+    organization = state.root.organization
+    name = agent.settings.name
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
     screen.line()
     settings = state.settings if isinstance(state.settings, PolicySettings) else PolicySettings()
@@ -324,7 +332,9 @@ def _draw_unlisted_signer(
     agent: Agent, state: LogState, screen: Screen, reply: Reply, *, is_invited: bool
 ) -> None:
     """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
-    name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organization
+    name = agent.settings.name
+    keyring = keyring_of(state.policy)
+    organization = state.root.organization
     keys = "new key" if is_listed(agent) else "keys"
     screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your {keys} yet.")
     draw_reply(screen, reply, state)

@@ -100,8 +100,12 @@ class JoinConfirmation:
         inviter: str | None,
         yes: bool,
     ) -> None:
-        self._agent, self._screen, self._code, self._yes = agent, screen, code, yes
-        self._is_code_sent, self._inviter = is_code_sent, inviter
+        self._agent = agent
+        self._screen = screen
+        self._code = code
+        self._yes = yes
+        self._is_code_sent = is_code_sent
+        self._inviter = inviter
         self._confirmed_file = str(agent.home.directory / "confirmed")
         self._shown: str | None = None
         self.awaited: tuple[str, ...] = ()
@@ -111,7 +115,8 @@ class JoinConfirmation:
 
     def run(self, timeout_seconds: float) -> bool:
         """Poll until the organization exists, and then pin its root of trust. Return False on a timeout."""
-        until, pause = time.monotonic() + timeout_seconds, _FIRST_PAUSE_SECONDS
+        until = time.monotonic() + timeout_seconds
+        pause = _FIRST_PAUSE_SECONDS
         while (
             state := self._agent.read_unconfirmed() or self._advance_setup(waits=timeout_seconds > 0)
         ) is None:
@@ -139,7 +144,8 @@ class JoinConfirmation:
 
     def _report_progress(self) -> None:
         """Say whom the setup is waiting for, and afterward print one short line for each change."""
-        before, self._reported = self._reported, (self._step, self.awaited)
+        before = self._reported
+        self._reported = (self._step, self.awaited)
         if before is None:
             text = f"Waiting for {self.waits_for}. You can press Ctrl+C and run this command again later."
             self._screen.say(Severity.WAITING, text)
@@ -152,7 +158,8 @@ class JoinConfirmation:
         agent = self._agent
         pending = agent.transport.get_pending()
         if not pending.proposals:
-            self._step, self.awaited = "join", tuple(visible(name, limit=64) for name in pending.invited)
+            self._step = "join"
+            self.awaited = tuple(visible(name, limit=64) for name in pending.invited)
             return None
         # This check comes first because it limits the proposal's size, and thus the cost of all later steps.
         check_valid_successor(pending.proposals[0], None, MemoryStore())
@@ -161,11 +168,14 @@ class JoinConfirmation:
             signer.name == agent.settings.name for signer in proposal.policy.signers
         ):
             proposal = self._sign(proposal, waits=waits)
-        self._step, self.awaited = "sign", awaited_signers(proposal, None)
+        self._step = "sign"
+        self.awaited = awaited_signers(proposal, None)
         return None if self.awaited else agent.read_unconfirmed()
 
     def _sign(self, proposal: Proposal, *, waits: bool) -> Proposal:
-        agent, settings, policy = self._agent, self._agent.settings, proposal.policy
+        agent = self._agent
+        settings = self._agent.settings
+        policy = proposal.policy
         if self._shown == policy.digest:
             return proposal
         if self._shown is not None:  # Otherwise, --yes would sign every policy that the coordinator drafts.
@@ -186,7 +196,8 @@ class JoinConfirmation:
         return proposal
 
     def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:
-        screen, name = self._screen, self._agent.settings.name
+        screen = self._screen
+        name = self._agent.settings.name
 
         def draw_all() -> None:
             screen.line(f"The policy expires on {expiry_text(policy.expires)}.")
@@ -218,7 +229,8 @@ class JoinConfirmation:
 
     def _pin(self, state: LogState) -> None:
         """Pin the first root of trust. The verification code covers it through a chain of digests."""
-        organization, first_root = self._agent.settings.organization, state.signed.root_digests[0]
+        organization = self._agent.settings.organization
+        first_root = state.signed.root_digests[0]
         if state.root.organization != organization:
             reason = f"This coordinator serves the log of {state.root.organization}, not of {organization}"
             next_step = "Ask the coordinator's operator for a new invitation."
@@ -243,7 +255,9 @@ class JoinConfirmation:
             next_step = "Do not trust this coordinator, and warn your colleagues."
             raise UserFacingError("join.mismatch", reason, next_step, cause="policy")
         check_size(state.root, state.policy)
-        screen, name, expiry = self._screen, self._agent.settings.name, expiry_text(state.policy.expires)
+        screen = self._screen
+        name = self._agent.settings.name
+        expiry = expiry_text(state.policy.expires)
         screen.say(Severity.WAITING, f"Join {state.root.organization}? Its policy expires on {expiry}.")
         draw_policy(screen, state.root, state.policy, at=now())
         other_keys = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))

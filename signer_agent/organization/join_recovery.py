@@ -62,7 +62,9 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
     except QuorumsealError as error:
         if error.code not in _MISMATCHES:
             return False
-    home, replica, old = agent.home, agent.replica, agent.replica.state
+    home = agent.home
+    replica = agent.replica
+    old = agent.replica.state
     cosigned = read_cosigned(home)
     is_forgotten = not has_checkpoint(replica, cosigned)  # If so, the agent cannot tell what it would lose.
     origins = {log.origin for log in replica.logs()} | ({cosigned.origin} if cosigned else set())
@@ -74,7 +76,8 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
         TemporaryDirectory(prefix="restored-", dir=home.directory) as directory,
         closing(ReplicaDatabase(AgentHome(Path(directory), option=home.option))) as database,
     ):
-        restored, pinned = Replica(database), agent.require_trust().root
+        restored = Replica(database)
+        pinned = agent.require_trust().root
         expected = PinnedOrganization(organization=agent.settings.organization, pinned=pinned)
         read_log(restored, agent.transport, expected, 0, agent.time_budget)
         if (new := restored.state) is None:

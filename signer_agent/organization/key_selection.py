@@ -77,7 +77,8 @@ class ChosenKey(Frozen, kw_only=False):
 
 def add_key_options(parser: ArgumentParser) -> None:
     """Add the options that select a signing key and its passphrase."""
-    key, passphrase = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
+    key = parser.add_mutually_exclusive_group()
+    passphrase = parser.add_mutually_exclusive_group()
     key.add_argument("--key", metavar="SOURCE", help="a key file, an ssh-add -l fingerprint, or ADDRESS#PEM")
     key.add_argument(
         "--new-key", action="store_true", help="create a key, even if an earlier attempt chose another"
@@ -148,7 +149,8 @@ def _new_passphrase(choice: KeyOptions) -> bytes | None:
     if not can_ask():
         reason = "Cannot prompt for the new key's passphrase, because standard input is not a terminal"
         raise UserFacingError("usage.no_terminal", reason, "Add --passphrase-file FILE or --no-passphrase.")
-    prompt, repeat = "Enter a passphrase for your new signing key: ", "Confirm the passphrase: "
+    prompt = "Enter a passphrase for your new signing key: "
+    repeat = "Confirm the passphrase: "
     while not (passphrase := read_passphrase(None, prompt)) or passphrase != read_passphrase(None, repeat):
         problem = "The passphrases do not match" if passphrase else "The passphrase cannot be empty"
         prompt = f"{problem}. Enter a passphrase: "

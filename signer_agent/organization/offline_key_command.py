@@ -48,7 +48,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    home, file = AgentHome.find(options.home), Path(options.file).expanduser().absolute()
+    home = AgentHome.find(options.home)
+    file = Path(options.file).expanduser().absolute()
     settings = home.read_settings()
     # The agent's passphrase file is deliberately not used, because a thief would get it with the laptop.
     chosen = make_key(KeyOptions(no_passphrase=options.no_passphrase), file)

@@ -159,7 +159,8 @@ def _check_offline_keys_present(agent: Agent, proposal: Proposal | None) -> None
     The user needs every offline key that the proposal adds under their name, so that no one can slip in a key
     of their own. If it adds none, the user needs one of their current offline keys, if they have any.
     """
-    state, name = agent.state, agent.settings.name
+    state = agent.state
+    name = agent.settings.name
     root, policy = (proposal.root or state.root, proposal.policy) if proposal else (state.root, state.policy)
     added: list[tuple[Key, ...]] = [
         (key,) for owner, key in new_offline_keys(root, policy, state) if owner == name
@@ -183,8 +184,10 @@ def show_and_sign(
     The caller must already have checked the proposal.
     """
     agent.check_may_sign(proposal.policy)
-    since, copies = options.since, options.shipped_copies
-    state, screen = context.state, open_screen(as_json=as_json)
+    since = options.since
+    copies = options.shipped_copies
+    state = context.state
+    screen = open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
     is_assumed = bool(revoked and revoked - context.offline) and not (
         since or sponsors_of(proposal, state) or is_retirement(proposal, context)

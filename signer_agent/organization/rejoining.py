@@ -67,7 +67,8 @@ def check_serves_own_log(agent: Agent) -> None:
 
 def save_settings(agent: Agent, screen: Screen) -> None:
     """Save the settings that the agent has tried, and say so if the coordinator's address has changed."""
-    home, tried = agent.home, agent.settings
+    home = agent.home
+    tried = agent.settings
     saved = home.read_settings()
     if tried.certificate != saved.certificate:
         tried = replace(tried, certificate=save_certificate(home.directory, tried.read_certificate()))

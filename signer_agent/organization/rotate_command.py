@@ -75,12 +75,14 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     screen = open_screen(as_json=options.json)
     with open_agent(options) as agent:
-        state, current = agent.sync(), agent.listed_key()
+        state = agent.sync()
+        current = agent.listed_key()
         if current.id in state.blocked:
             reason = "Your key is blocked, so it cannot vouch for a new key"
             raise UserFacingError("key.blocked", reason, "Get a new invitation, and join with a new --home.")
         chosen = _choose_key(agent, current, options, screen)
-        source, new = chosen.source, Key.of(read_public_key(chosen.source))
+        source = chosen.source
+        new = Key.of(read_public_key(chosen.source))
         own = keyring_of(state.policy).signing[agent.settings.name]
         gains_second_key = new.is_hybrid and replace(new, mldsa44=None) in own
         taken = {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}
@@ -122,7 +124,8 @@ def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) ->
 
 
 def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, is_spare: bool) -> None:
-    settings, source = replace(agent.settings, agent_key=agent_file), chosen.source
+    settings = replace(agent.settings, agent_key=agent_file)
+    source = chosen.source
     keys = [chosen.made or unlock_key(source, settings.passphrase_file), open_unencrypted_key(agent_file)]
     enrollment = Enrollment(
         organization=settings.organization,

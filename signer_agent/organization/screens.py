@@ -51,7 +51,8 @@ def draw_marked(screen: Screen, severity: Severity, sentences: Iterable[str]) ->
 def draw_code(screen: Screen, heading: str, code: str) -> None:
     """Draw a verification code on two right-aligned lines, so that it is easy to read aloud."""
     groups = code.split()
-    first, second = " ".join(groups[:-_GROUPS_IN_LINE]), " ".join(groups[-_GROUPS_IN_LINE:])
+    first = " ".join(groups[:-_GROUPS_IN_LINE])
+    second = " ".join(groups[-_GROUPS_IN_LINE:])
     screen.line()
     screen.line(heading)
     screen.add(first, indent=GAP)

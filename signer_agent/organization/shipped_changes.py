@@ -101,12 +101,14 @@ def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: M
     screen.line()
     if (old := _load(agent, was, copies)) is None:
         screen.say(Severity.WARNING, _OLD_UNAVAILABLE, indent=GAP)
-    old, file = old or {}, agent.home.directory / "shipped-changes.txt"
+    old = old or {}
+    file = agent.home.directory / "shipped-changes.txt"
     changed = sorted(key for key in {*old, *new} if old.get(key) != new.get(key))
     changes = [(*_CHANGES[old.get(key), new.get(key)], key) for key in changed]
     screen.say(Severity.FACT, f"This changes {count_text(len(changes), 'line')} of shipped.txt.", indent=GAP)
     locations = {target.location for target in require_settings(policy).targets or ()}
-    complete, is_summarized = list[str](), False
+    complete = list[str]()
+    is_summarized = False
     for severity in Severity.FACT, Severity.WARNING:  # The warnings come last, next to the prompt.
         group = [(verb, key) for level, verb, key in changes if level is severity]
         lines = [f"{verb}: {json.dumps(key[1])} at {json.dumps(key[0])}, {key[2]}" for verb, key in group]

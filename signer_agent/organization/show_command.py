@@ -154,8 +154,11 @@ def _current_trust(agent: Agent) -> TrustFile:
 
 
 def _draw(agent: Agent, state: LogState, options: Options) -> None:
-    screen, policy, at = open_screen(as_json=False), state.policy, now()
-    subject, expiry = f"The policy of {state.root.organization}", expiry_text(policy.expires)
+    screen = open_screen(as_json=False)
+    policy = state.policy
+    at = now()
+    subject = f"The policy of {state.root.organization}"
+    expiry = expiry_text(policy.expires)
     if at < policy.expires:
         screen.say(Severity.PROVED, f"{subject} is valid until {expiry}.")
     else:

@@ -82,7 +82,8 @@ def sign_pending_proposal(
     Returns:
         The command's exit code.
     """
-    context, pending = proposals.read_policy_context(agent), agent.transport.get_pending()
+    context = proposals.read_policy_context(agent)
+    pending = agent.transport.get_pending()
     state = context.state
     _check_nothing_lost(agent, pending)
     proposed = open_proposals(pending, agent)
@@ -147,7 +148,9 @@ def _check_key_owners_named(agent: Agent, proposal: Proposal, options: PolicyEdi
 
 def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
     """Explain why a new log that seals another history is not offered, instead of finding nothing to sign."""
-    state, stale, policies = agent.state, agent.sync_error, (found.policy for found in pending.proposals)
+    state = agent.state
+    stale = agent.sync_error
+    policies = (found.policy for found in pending.proposals)
     new_logs = [policy for policy in policies if policy.log.origin != state.policy.log.origin]
     is_stopped = stale is not None and stale.code in ("log.behind", "log.fork", "log.seal")
     if is_stopped and new_logs and not any(has_seal(policy, state.seal) for policy in new_logs):
@@ -172,7 +175,8 @@ def can_offer(proposal: Proposal, context: PolicyContext, options: PolicyEditOpt
         _check(proposal, context, options)
     except QuorumsealError:
         return False
-    policy, state = proposal.policy, context.state
+    policy = proposal.policy
+    state = context.state
     is_new_log = policy.log.origin != state.policy.log.origin
     return not blocked_signers_of(proposal, state) and (is_new_log or not unresolved_blocks(policy, state))
 
@@ -182,7 +186,8 @@ def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Prop
 
     Raises an error if several proposals are waiting for the user.
     """
-    name, state = agent.settings.name, context.state
+    name = agent.settings.name
+    state = context.state
     waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
     if len(waiting) > 1:
         screen = Screen(sys.stderr)

@@ -60,7 +60,9 @@ class DeliveryAttempt:
     """
 
     def __init__(self, agent: Agent, delivery: Delivery, screen: Screen) -> None:
-        self._agent, self._target, self._screen = agent, delivery.target, screen
+        self._agent = agent
+        self._target = delivery.target
+        self._screen = screen
         self._commands = agent.settings.publish[self._target.name]
         self._ceremony = load_ceremony(agent.history, delivery.request)
         self._request = self._ceremony.request
@@ -92,7 +94,8 @@ class DeliveryAttempt:
                 self._variables["LATEST"] = "1" if is_newest else ""
                 outcome, detail = self._start(arguments)
         except OSError as error:
-            outcome, detail = DeliveryOutcome.FAILED, f"The publisher's computer reported: {error.strerror}."
+            outcome = DeliveryOutcome.FAILED
+            detail = f"The publisher's computer reported: {error.strerror}."
         except QuorumsealError as error:
             if error.code.startswith(("coordinator.unreachable", "limit.", "log.", "receipt.", WAITING)):
                 raise  # The coordinator would not log a receipt now, or the attempt need not count.
@@ -101,7 +104,8 @@ class DeliveryAttempt:
 
     def withdraw(self) -> None:
         """Run the target's ``withdraw`` command, which receives no files."""
-        exit_code, detail = None, "The target has no withdraw command, so remove the release by hand."
+        exit_code = None
+        detail = "The target has no withdraw command, so remove the release by hand."
         if self._commands.withdraw:
             fallback = find_latest_valid(self._target, self._agent.state, self._agent.history, at=now())
             self._variables["FALLBACK"] = fallback or ""
@@ -153,7 +157,8 @@ class DeliveryAttempt:
     def _start(self, arguments: Sequence[str]) -> tuple[DeliveryOutcome, str]:
         # The receipt comes first, so that a crash during the upload still leads to a withdrawal if necessary.
         # Sending it also updates the replica, and fails if the coordinator has shown a split view.
-        state, history = self._send_receipt(DeliveryOutcome.STARTED), self._agent.history
+        state = self._send_receipt(DeliveryOutcome.STARTED)
+        history = self._agent.history
         if self._target not in published_targets(state.settings, self._request.product):
             return DeliveryOutcome.REFUSED, "The target changed during the download."
         ceremony = load_ceremony(history, self._request.digest)

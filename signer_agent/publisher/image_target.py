@@ -65,13 +65,15 @@ def deliver(connect: Connect, address: str) -> None:
 
     A break-glass release gets only its bundle, because other tools treat a signature as permanent.
     """
-    bundle, trust = _read("QUORUMSEAL_BUNDLE"), read_trust(_read("QUORUMSEAL_TRUST"))
+    bundle = _read("QUORUMSEAL_BUNDLE")
+    trust = read_trust(_read("QUORUMSEAL_TRUST"))
     inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=True)
     status = open_status(_read("QUORUMSEAL_STATUS"), trust)
     release = verify(bundle, trust, inputs, status=status, at=datetime.now(UTC))
     ceremony = release.commit.ceremony
     image, staging = _select_image(ceremony, address)
-    is_permanent, marker = ceremony.until is None, _marker(ceremony.request.product, ceremony.request.version)
+    is_permanent = ceremony.until is None
+    marker = _marker(ceremony.request.product, ceremony.request.version)
     signed = _open_signatures(release, trust.organization, image) if is_permanent else []
 
     repository = connect(address, True)
@@ -99,7 +101,8 @@ def withdraw(connect: Connect, address: str) -> None:
     All removals are attempted before the first error is raised. Otherwise, a registry that forbids one kind
     of deletion would prevent the remaining attachments from being withdrawn.
     """
-    repository, failures = connect(address, True), []
+    repository = connect(address, True)
+    failures = []
     marker = _marker(_variable("QUORUMSEAL_PRODUCT"), _variable("QUORUMSEAL_VERSION"))
     for digest in _variable("QUORUMSEAL_IMAGES").split():
         steps = [partial(referrers.remove_attachments, kind=kind) for kind in (BUNDLE, BUNDLE_TYPE)]
@@ -176,7 +179,8 @@ def _open_signatures(release: VerifiedRelease, organization: str, image: Request
 
     The publisher saves the signatures next to the bundle, as ``quorumseal fetch`` does.
     """
-    ceremony, newest = release.commit.ceremony, release.newest_policy
+    ceremony = release.commit.ceremony
+    newest = release.newest_policy
     if find_release_key(newest, ceremony.request.product) is None:
         return []
     path = f"{_variable('QUORUMSEAL_BUNDLE').removesuffix(SUFFIX)}.signatures/{RAW_SIGNATURES}"

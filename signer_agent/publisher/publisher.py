@@ -42,7 +42,8 @@ class Publisher:
     """
 
     def __init__(self, open_agent: Callable[[], Agent], screen: Screen) -> None:
-        self._open_agent, self._screen = open_agent, screen
+        self._open_agent = open_agent
+        self._screen = screen
         self._workers: dict[str, _Worker] = {}
         self.is_busy = False
         """Whether an attempt was unfinished at the last call of ``start_due``."""
@@ -72,7 +73,8 @@ class _Worker:
     """Tracks the releases that may still need work at one target, and runs one attempt at a time."""
 
     def __init__(self, open_agent: Callable[[], Agent], screen: Screen) -> None:
-        self._open_agent, self._screen = open_agent, screen
+        self._open_agent = open_agent
+        self._screen = screen
         self._thread = Thread()
         self._waits: dict[str, str] = {}
         """The last report for each request whose image was waiting for key share holders."""
@@ -100,8 +102,10 @@ class _Worker:
     def _find_due(self, agent: Agent, target: Target) -> Delivery | None:
         """Return a withdrawal that is due, or else the oldest delivery that is due."""
         self._track_new_releases(agent, target)
-        can_withdraw, at = bool(agent.settings.publish[target.name].withdraw), now()
-        due, being_withdrawn = list[tuple[Delivery, str]](), set[str]()
+        can_withdraw = bool(agent.settings.publish[target.name].withdraw)
+        at = now()
+        due = list[tuple[Delivery, str]]()
+        being_withdrawn = set[str]()
         for request, paused_until in [*self._unfinished.items()]:
             ceremony = load_ceremony(agent.history, request)
             for delivery in deliveries_of(ceremony, agent.state, agent.history, at=at):
@@ -125,7 +129,9 @@ class _Worker:
 
     def _track_new_releases(self, agent: Agent, target: Target) -> None:
         """Add the releases that are new, or all releases again after a new policy, revocation, or setting."""
-        state, history, label = agent.state, agent.history, index_keys.released(target.product)
+        state = agent.state
+        history = agent.history
+        label = index_keys.released(target.product)
         basis = (
             state.policy.digest,
             state.first,
@@ -133,12 +139,16 @@ class _Worker:
             agent.settings,
         )
         if basis != self._basis:
-            self._basis, self._position, self._unfinished = basis, -1, {}
+            self._basis = basis
+            self._position = -1
+            self._unfinished = {}
         if all(commit.position <= self._position for commit in history.find(label, newest=1)):
             return
-        revocations, at = revocations_of(state, history, target.product), now()
+        revocations = revocations_of(state, history, target.product)
+        at = now()
         for commit in reversed([*find_backward(history, label, after=self._position)]):
-            request, self._position = approved_request(history, commit), commit.position
+            request = approved_request(history, commit)
+            self._position = commit.position
             if at <= request.signed_at + MAX_REQUEST_AGE or applicable_revocations(
                 request, revocations, at=at
             ):

@@ -164,7 +164,8 @@ def _sign_with_script(script: Path, since: datetime, directory: Path, key: Priva
     request, shipped, images = sign_platform_files(
         sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC), since=since
     )
-    screen, approved = Screen(sys.stderr), set(request.artifacts)
+    screen = Screen(sys.stderr)
+    approved = set(request.artifacts)
     screen.say(Severity.FACT, f"Verified {request.product} {request.version}, and ran the signing script.")
     before = {subject.name: "changed" for subject in request.artifacts}
     screen.facts(

@@ -81,7 +81,8 @@ class CommandContext:
     """
 
     def __init__(self, agent: Agent, options: AgentOptions) -> None:
-        self.agent, self.name = agent, agent.settings.name
+        self.agent = agent
+        self.name = agent.settings.name
         self.as_json: bool = options.json
         self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
         self._typed: tuple[str, ...] = options.typed
@@ -191,7 +192,8 @@ class CommandContext:
 
     def too_late_error(self, release: ReleaseId) -> UserFacingError:
         """Return the error for someone who objects to a release that is already approved."""
-        reason, hold = f"Too late: {release} is already approved", f"hold {release.argument} --reason TEXT"
+        reason = f"Too late: {release} is already approved"
+        hold = f"hold {release.argument} --reason TEXT"
         return UserFacingError(
             "request.already_approved", reason, "To suspend it:", command=self.command(hold)
         )

@@ -165,7 +165,8 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
     approved = find_overtaken_veto(agent, stops)
     if any(_releases_before(agent, stops)):  # The veto is worth only as much as the stop that ended those.
         stops = [*stops, *newest_stops(agent)]
-    state, policy = agent.state, agent.state.policy
+    state = agent.state
+    policy = agent.state.policy
     found = {stop: state.shortfalls(stop) for stop in stops if stop.position >= state.first}
     for stop in (stop for stop in found if policy.release_keys and stop.entry.type is EntryType.POLICY):
         from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys  # Few commands need this.
@@ -210,7 +211,9 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
     """
     if agent.is_air_gapped or not stops:
         return StopReport()
-    unstarted, cautions, end = set[str](), list[str](), time.monotonic() + MAX_WAIT_SECONDS
+    unstarted = set[str]()
+    cautions = list[str]()
+    end = time.monotonic() + MAX_WAIT_SECONDS
     for new in (LoggedPolicy.of(stop) for stop in stops if stop.entry.type is EntryType.POLICY):
         old = LoggedPolicy.of(agent.history.find(index_keys.POLICIES, newest=1, before=new.position)[0])
         unstarted |= _added_machines(old.policy, new.policy)
@@ -307,7 +310,8 @@ def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     signed = ceremony.decisions[-1]
     kind = "cancellation" if is_cancellation(signed.decision) else "rejection"
     kind = "veto" if is_veto(signed, ceremony.ceremony) else kind
-    is_own, release = signed.decision.signer == agent.settings.name, describe_request(ceremony.request)
+    is_own = signed.decision.signer == agent.settings.name
+    release = describe_request(ceremony.request)
     owner = "your" if is_own else f"{signed.decision.signer}'s"
     return f"{owner} {kind}" if is_own and is_brief else f"{owner} {kind} of {release}"
 

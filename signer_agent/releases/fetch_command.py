@@ -92,12 +92,14 @@ def run(options: Options) -> int:
 
 def _fetch_log(context: CommandContext, path: str) -> None:
     write_log_export(context.agent, path)
-    state, name = context.agent.replica.state, shell_quote(os.path.basename(path))
+    state = context.agent.replica.state
+    name = shell_quote(os.path.basename(path))
     if context.as_json:
         entries = state.size if state else 0
         print_json({"done": True, "log": path, "entries": entries, "current": context.agent.is_current})
         return
-    screen, label = context.screen, "Copy the file to the air-gapped computer, and run this command there:"
+    screen = context.screen
+    label = "Copy the file to the air-gapped computer, and run this command there:"
     if state is None:
         screen.say(
             Severity.WAITING, f"There is no log yet. Exported the initial setup to {shell_quote(path)}."
@@ -213,17 +215,21 @@ def _remember_ratified_bundle(context: CommandContext, fetched: CeremonyState) -
 
 def _find_valid_release(context: CommandContext, release: ReleaseId) -> CeremonyState:
     """Return a version's valid regular release or, failing that, its valid break-glass release."""
-    agent, record = context.agent, context.record(release)
+    agent = context.agent
+    record = context.record(release)
     for wanted in (Validity.GOOD, Validity.PROVISIONAL):
         for ceremony in reversed(approved_releases(agent.history, release)):
             if validity_of(ceremony, agent.state, agent.history, at=now()).condition is wanted:
                 return ceremony
     code = STATE_CODES.get(record.verdict.state, "bundle.missing")
-    label, arguments = "To see the release's status, run:", f"show {release.argument}"
+    label = "To see the release's status, run:"
+    arguments = f"show {release.argument}"
     if code == "release.waiting":
-        label, arguments = "To wait for the result, run:", f"wait {release.argument}"
+        label = "To wait for the result, run:"
+        arguments = f"wait {release.argument}"
     elif code in ("release.held", "release.revoked"):
-        label, arguments = "To download the status file that informs your users, run:", "fetch --status"
+        label = "To download the status file that informs your users, run:"
+        arguments = "fetch --status"
     reason = f"{verdict_line(record, context.viewer)[1]} Nothing was written"
     raise UserFacingError(code, reason, label, command=context.command(arguments))
 

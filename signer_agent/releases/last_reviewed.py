@@ -31,7 +31,9 @@ def remember_reviewed(context: CommandContext, request: Request) -> None:
 
 def note_files(context: CommandContext, request: Request, *, is_read: bool) -> None:
     """Warn if the signer has seen other files for a release, and remember these if a person is reading."""
-    seen, own, release = _read_seen(context, request), digest_files(request), ReleaseId.of(request)
+    seen = _read_seen(context, request)
+    own = digest_files(request)
+    release = ReleaseId.of(request)
     if has_seen_other_files(context, request):
         change = "" if seen[-1] == own else ", and they have changed since you last looked"
         text = f"You have seen other files for {release}{change}. Make sure that you have reviewed these."

@@ -57,7 +57,8 @@ class ReleaseArgument:
 
 def add_release_argument(parser: ArgumentParser, *, optional: bool = False) -> None:
     """Add the positional ``RELEASE`` argument to a command."""
-    nargs, help_text = "?" if optional else None, "the release, as PRODUCT@VERSION"
+    nargs = "?" if optional else None
+    help_text = "the release, as PRODUCT@VERSION"
     parser.add_argument("release", type=read_release, nargs=nargs, metavar="RELEASE", help=help_text)
 
 

@@ -55,7 +55,8 @@ def is_first_release(agent: Agent, request: Request) -> bool:
     releases on hold. A malicious coordinator could also withhold the approval of a request, so a request for
     another version counts unless it was rejected.
     """
-    history, product = agent.history, request.product
+    history = agent.history
+    product = request.product
     released = (last.digest for last in last_releases(history, product))
     if any(digest != request.digest for digest in released):
         return False
@@ -80,7 +81,8 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
 
     Revoked versions and expired break-glass releases are excluded.
     """
-    hashes, sharing = {subject.digest.sha256 for subject in request.artifacts}, {}
+    hashes = {subject.digest.sha256 for subject in request.artifacts}
+    sharing = {}
     labels = [index_keys.released_file(request.product, sha256) for sha256 in hashes]
     for commit in _with_progress(commit for label in labels for commit in agent.history.find(label)):
         other = approved_request(agent.history, commit)

@@ -113,11 +113,13 @@ def _wait_until_decided(context: CommandContext, release: ReleaseId, end: float)
 
 
 def _wait_until_confirmed(context: CommandContext, end: float) -> int:
-    agent, seconds = context.agent, 0.0
+    agent = context.agent
+    seconds = 0.0
     while True:
         _sync(context, end, seconds)
         _check_outbox(agent)
-        own, seconds_left = list_own_stops(agent.home, agent.history), end - time.monotonic()
+        own = list_own_stops(agent.home, agent.history)
+        seconds_left = end - time.monotonic()
         proposed = (proposal.policy.digest for proposal in open_proposals(agent.pending_if_possible(), agent))
         requested = (
             digest
@@ -164,7 +166,8 @@ def _check_own_stops(agent: Agent, own: Mapping[str, OwnStop]) -> None:
             advice = "If it lacks no signature, tell your colleagues directly."
         elif release := find_overtaken_veto(agent, [stop]):
             revoke = agent.home.command(f"revoke {release} --reason TEXT")
-            reason, advice = "came too late", f'To stop the release, run "{revoke}".'
+            reason = "came too late"
+            advice = f'To stop the release, run "{revoke}".'
         else:
             continue
         next_step = f"{advice} If you no longer want to stop it, run:"

@@ -59,7 +59,9 @@ class AttachmentCache:
         """
         if self._seconds_left <= 0:
             return {}
-        wanted, found, size = sorted(digests), dict[str, Attachment](), 0
+        wanted = sorted(digests)
+        found = dict[str, Attachment]()
+        size = 0
         started_at = time.monotonic()
         with suppress(QuorumsealError):
             while wanted and size < MAX_FETCHED_BYTES and time.monotonic() < started_at + MAX_FETCH_SECONDS:

@@ -44,12 +44,15 @@ class LogDownload:
     def __init__(
         self, replica: Replica, transport: LogSource, wait_seconds: float, time_budget: CoordinatorTimeBudget
     ) -> None:
-        self._replica, self._transport, self._time_budget = replica, transport, time_budget
+        self._replica = replica
+        self._transport = transport
+        self._time_budget = time_budget
         self._base = replica.state.size if replica.state else 0
         self._count, self._size = replica.measure_draft()
         self._wait_seconds = 0 if self._count else wait_seconds
         self._started_at = time.monotonic() + self._wait_seconds - self._size / MIN_BYTES_PER_SECOND
-        self._show_progress, self._is_announced = progress_meter("Checking the log"), False
+        self._show_progress = progress_meter("Checking the log")
+        self._is_announced = False
 
     def fetch(self, origin: str | None, start: int) -> LogPage:
         """Return the page that follows the first ``start`` entries of a log, unless it exceeds a limit."""

@@ -58,7 +58,8 @@ def seal_error(home: AgentHome) -> UserFacingError:
 def closed_log_error(home: AgentHome) -> UserFacingError:
     """Return the error for an agent that ``join`` has moved to a history whose new log has not started."""
     reason = "This agent has agreed to a recovery, so it signs only the proposal until the new log starts"
-    next_step, command = "To see who has yet to sign that proposal:", home.command("policy show")
+    next_step = "To see who has yet to sign that proposal:"
+    command = home.command("policy show")
     return UserFacingError("log.seal", reason, next_step, cause="closed", command=command)
 
 

@@ -64,7 +64,9 @@ class Outbox:
     """
 
     def __init__(self, replica: Replica, warn: Warn) -> None:
-        self._replica, self._database, self._warn = replica, replica.database, warn
+        self._replica = replica
+        self._database = replica.database
+        self._warn = warn
 
     def add(
         self, envelope: Envelope, attachments: Sequence[Attachment], *, about: Request | None = None
@@ -199,7 +201,8 @@ class Outbox:
         return describe_statement(item.statement, self._replica)
 
     def _could_be_logged(self, item: OutboxItem, state: LogState, at: datetime) -> bool:
-        statement, signed = item.statement, state.policy.signers_of(item.envelope)
+        statement = item.statement
+        signed = state.policy.signers_of(item.envelope)
         # Do not apply the time limit or the admission rules to a rejection. Otherwise, the coordinator could
         # get rid of the rejection by delaying it or by making it inadmissible.
         if isinstance(statement, Rejection):

@@ -202,7 +202,8 @@ def _is_continued_by(draft: Replica, page: LogPage) -> bool:
 
 def _store_page(draft: Replica, download: LogDownload, page: LogPage, pinned: PinnedOrganization) -> None:
     """Add a page to the draft. After the last page, verify the draft and make it the replica's state."""
-    state, at = draft.state, datetime.now(UTC)
+    state = draft.state
+    at = datetime.now(UTC)
     for data in page.entries:
         download.check_time_budget()  # An attacker can send entries that are small but slow to verify.
         state = _apply_entry(draft, state, page.origin, data, at)
@@ -225,7 +226,8 @@ def _compare_log(replica: Replica, download: LogDownload, first: LogPage) -> Log
 
     If that page's checkpoint contradicts the replica, this function saves the proof of the split view.
     """
-    page, leaves = first, [*map(leaf_hash, first.entries)]
+    page = first
+    leaves = [*map(leaf_hash, first.entries)]
     while not page.checkpoint:
         is_stuck = page.is_last or not page.entries or page.end != first.start + len(leaves)
         if is_stuck or len(leaves) > MAX_SPLIT_VIEW_LEAVES:

@@ -45,7 +45,8 @@ def request_as_job(
         raise UserFacingError("usage.arguments", reason, next_step)
     files, artifacts = collect_artifacts(options)
     check_approvable(files, None)
-    evidence, uploads = gather_evidence(options.evidence), select_uploads(options, files)
+    evidence = gather_evidence(options.evidence)
+    uploads = select_uploads(options, files)
     product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
     params = JobRequestParams(

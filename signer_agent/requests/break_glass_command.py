@@ -125,9 +125,11 @@ def _break_glass(context: CommandContext, options: Options) -> int | None:
         params, own_files = gather_release(context, options, Action.BREAK_GLASS)
         matching = [group for group in groups if _matches(group[0].request, params)]
         params = replace(params, replaces=() if matching else choose_replaced(context, groups, options))
-        group, files = select_only_group(matching) if matching else [], own_files
+        group = select_only_group(matching) if matching else []
+        files = own_files
     else:
-        group, files = select_only_group(groups), None
+        group = select_only_group(groups)
+        files = None
         params = build_params(options, Action.BREAK_GLASS, group[0].request.artifacts)
         if options.yes and options.request is None and group[0].request.signer != context.name:
             raise context.unnamed_error(group[0], "take over the files of someone else's request")
@@ -153,7 +155,8 @@ def _join(
     options: Options,
 ) -> int:
     """Approve an open emergency, or sign what an interrupted run of this command left out."""
-    agent, is_own = context.agent, emergency.signer == context.name
+    agent = context.agent
+    is_own = emergency.signer == context.name
     result = describe_existing(context, emergency)
     if is_own and params.uploads:
         upload_release(agent.transport, emergency.digest, params.uploads)
@@ -175,8 +178,12 @@ def _escalate(
     options: Options,
 ) -> int | None:
     """Open an emergency, and also its regular request if there is none and the rules allow one."""
-    agent, choices, before = context.agent, ApprovalOptions.of(options), _open_requests(context, params)
-    regular_draft, regular_review, obstacle = None, None, ""
+    agent = context.agent
+    choices = ApprovalOptions.of(options)
+    before = _open_requests(context, params)
+    regular_draft = None
+    regular_review = None
+    obstacle = ""
     if regular is not None:
         params = _take_over(context, params, regular)
     draft = draft_request(agent, params, at=now())

@@ -106,7 +106,8 @@ def _confirm(
     context: CommandContext, ceremony: CeremonyState, deliveries: list[Delivery], options: Options
 ) -> None:
     """Ask for confirmation, with a warning if the approvals may come from people who have since left."""
-    screen, request = context.screen, ceremony.request
+    screen = context.screen
+    request = ceremony.request
     approvers = [name for seat in count(ceremony.ceremony, ceremony.policy).seats for name in seat.signers]
     approved = f"approved {request.product} {request.version} on {time_text(ceremony.chain[-1].entry.at)}"
     screen.say(Severity.FACT, f"{', '.join(approvers)} {approved}.")

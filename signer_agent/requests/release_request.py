@@ -72,7 +72,8 @@ class ReleaseRequestOptions(NewRequestOptions):
 
 def add_release_options(parser: ArgumentParser) -> None:
     """Add the arguments that describe a release, which ``request`` and ``break-glass`` share."""
-    add, add_list = parser.add_argument, partial(parser.add_argument, action="append", default=[])
+    add = parser.add_argument
+    add_list = partial(parser.add_argument, action="append", default=[])
     add("files", nargs="*", metavar="FILE", help="a release file, or a directory of release files")
     add_list("--image", metavar="IMAGE", help="include a container image that you have already pushed")
     add_list("--evidence", metavar="FILE", help="attach a file as evidence, such as a test report")
@@ -109,7 +110,9 @@ def request_release(
 
 def _join(context: CommandContext, ceremony: CeremonyState, options: ReleaseRequestOptions) -> int:
     """Do for an open request what a new request would have done, which may include approving it."""
-    agent, request, release = context.agent, ceremony.request, ReleaseId.of(ceremony.request)
+    agent = context.agent
+    request = ceremony.request
+    release = ReleaseId.of(ceremony.request)
     if error := check_job_token(agent, request, read_evidence(agent, ceremony)).error:
         raise error
     result = describe_existing(context, request)
@@ -187,13 +190,15 @@ def choose_replaced(
     # Canceling a regular request ends its own emergencies, but not those of an earlier request that expired.
     replaced = tuple(own for group in rivals for own in group if not escalates(own.request, group[0].request))
     for first in replaced:
-        request, is_own = first.request, context.name in first.request.requesters
+        request = first.request
+        is_own = context.name in first.request.requesters
         if is_own and not options.yes:
             continue
         who = "You already have" if is_own else f"{describe_requester(request)} already has"
         reason = f"{who} an open request for {ReleaseId.of(request)}, with other files or details"
         cancel = f"cancel {ReleaseId.of(request).argument} {request_option(request)}"
-        next_step, command = "If that request is wrong, cancel it first:", context.command(cancel)
+        next_step = "If that request is wrong, cancel it first:"
+        command = context.command(cancel)
         if not is_own and not has_veto(context.agent, request.action, request.product):
             next_step = (
                 f"One request is enough. If that one is wrong, ask {request.on_behalf_of or request.signer} "

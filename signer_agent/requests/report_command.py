@@ -32,7 +32,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    release, text = options.release, attach(options.reason.encode())
+    release = options.release
+    text = attach(options.reason.encode())
     with open_context(options) as context:
         ceremonies = context.ceremonies(release)
         committed = (ceremony for ceremony in ceremonies if ceremony.is_committed)

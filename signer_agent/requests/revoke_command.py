@@ -125,7 +125,8 @@ def _find_joinable(context: CommandContext, draft: Request) -> list[Review]:
 
     A request with a warning that the draft lacks may be a decoy, and must not get in the way of a real stop.
     """
-    agent, joinable = context.agent, []
+    agent = context.agent
+    joinable = []
     own = {found.code for found in review_request(agent, draft, LocalArtifacts(), {}).warnings}
     # The request that is closest to its quorum comes first.
     for ceremony in sorted(agent.history.ceremonies_like(draft), key=lambda other: -len(other.decisions)):
@@ -156,8 +157,11 @@ def _join(
 
     An open request already pauses the delivery, but its requester could cancel it or let it expire.
     """
-    agent, review, choices = context.agent, joined[0], ApprovalOptions.of(options)
-    subject, digests = describe_request(review.request), list[str]()
+    agent = context.agent
+    review = joined[0]
+    choices = ApprovalOptions.of(options)
+    subject = describe_request(review.request)
+    digests = list[str]()
     approval = draft_checked_approval(context, review, choices)
     record = context.record(params.release)
     draw_review(context.screen, record, context.viewer, review.request.digest, review.findings)

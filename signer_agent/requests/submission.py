@@ -102,9 +102,11 @@ def submit_request(
     ``find_simultaneous`` returns the equivalent requests that colleagues made during the prompt. The user's
     approval goes to those too, so that the approvals add up.
     """
-    agent, draft = context.agent, draft_request(context.agent, params, at=now())
+    agent = context.agent
+    draft = draft_request(context.agent, params, at=now())
     earlier = find_same_request(agent, params, draft.request)
-    request, subject = earlier or draft.request, describe_request(draft.request)
+    request = earlier or draft.request
+    subject = describe_request(draft.request)
     if earlier is None:
         check_new_request(agent, params, request)
     elif earlier.digest not in agent.state.open_ceremonies:
@@ -237,7 +239,8 @@ def draw_request(context: CommandContext, params: RequestParams, review: Review,
     Raises:
         UserFacingError: One of the files cannot be released.
     """
-    screen, request = context.screen, review.request
+    screen = context.screen
+    request = review.request
     screen.say(Severity.WAITING, heading)
     origin = [("Files from", params.origin)] if params.origin else []
     terms = () if request.action is Action.BREAK_GLASS else _terms(context, params, request)
@@ -261,7 +264,8 @@ def draw_request(context: CommandContext, params: RequestParams, review: Review,
 
 def _heading(context: CommandContext, request: Request) -> str:
     rule = context.agent.find_rule(request)
-    release, duration = ReleaseId.of(request), duration_text(rule.duration) if rule and rule.duration else ""
+    release = ReleaseId.of(request)
+    duration = duration_text(rule.duration) if rule and rule.duration else ""
     return {
         Action.RELEASE: f"New release request: {release}",
         Action.HOLD: f"New hold request: suspend {release} for {duration}",

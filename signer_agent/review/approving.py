@@ -55,10 +55,13 @@ def approve(
     Returns:
         The command's exit code.
     """
-    agent, ceremony = context.agent, choose_next(context, group)
+    agent = context.agent
+    ceremony = choose_next(context, group)
     request = ceremony.request
-    release, subject = ReleaseId.of(request), describe_request(request)
-    is_emergency, approved = request.action is Action.BREAK_GLASS, approved_roles(agent, request)
+    release = ReleaseId.of(request)
+    subject = describe_request(request)
+    is_emergency = request.action is Action.BREAK_GLASS
+    approved = approved_roles(agent, request)
     has_all_roles = is_emergency or options.roles <= approved
     if approved and has_all_roles and (ceremony.ending is None or ceremony.is_committed):
         return context.finish(release, f"You have already approved {subject}.", requests=[request.digest])

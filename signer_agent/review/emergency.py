@@ -90,7 +90,8 @@ def draft_regular_approval(
     agent = context.agent
     if regular is None or options.yes:
         return None
-    request, rule = regular.request, agent.state.policy.find_rule(Action.RELEASE, emergency.product)
+    request = regular.request
+    rule = agent.state.policy.find_rule(Action.RELEASE, emergency.product)
     is_logged = bool(agent.history.find(index_keys.statement(request.digest)))
     is_excluded = context.name in request.requesters and not (rule and rule.requester_counts)
     has_ended = is_logged and not agent.is_open(request)
@@ -118,25 +119,26 @@ def describe_both(verb: str, emergency: Approval, regular: Approval | None) -> s
 
 def draw_consequences(context: CommandContext, emergency: Request, regular: Review | None) -> None:
     """Say what an emergency needs, where it will and will not be published, and what must follow."""
-    screen, state = context.screen, context.agent.state
-    rule, settings = context.agent.find_rule(emergency), require_readable(state.settings)
+    screen = context.screen
+    state = context.agent.state
+    rule = context.agent.find_rule(emergency)
+    settings = require_readable(state.settings)
     if rule is None or rule.duration is None:
         return
     requires = quorum_text(rule.quorum).capitalize()
     if rule.veto and settings.veto_window:
         window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-")
         requires += f", followed by a {window} veto window unless everyone has answered"
-    facts, predicted = [("Requires", requires)], predict_emergency(emergency, state)
+    facts = [("Requires", requires)]
+    predicted = predict_emergency(emergency, state)
     if targets := [
         target for target, reason in predicted.items() if reason in (None, DeliveryReason.WITNESS)
     ]:
         facts.append(("Publishes", f"To {describe_targets(targets)}. An upload cannot be undone."))
     ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)
     ratifiers = _describe_ratifiers(context, ratification)
-    until, report_within = (
-        time_text(emergency.signed_at + rule.duration),
-        duration_text(settings.report_within),
-    )
+    until = time_text(emergency.signed_at + rule.duration)
+    report_within = duration_text(settings.report_within)
     expiry = f"It stops verifying on {until}, unless it is ratified by {ratifiers}."
     if excluded := _find_excluded_requesters(ratification):
         names = names_text(excluded, you=context.name)
@@ -199,7 +201,8 @@ def _find_excluded_requesters(ratification: Ceremony) -> list[str]:
 def _find_warnings(
     context: CommandContext, emergency: Request, regular: Review | None, ratifiers: str
 ) -> Iterator[str]:
-    state, release = context.agent.state, ReleaseId.of(emergency)
+    state = context.agent.state
+    release = ReleaseId.of(emergency)
     predicted = predict_emergency(emergency, state)
     until_ratified = f"until it is ratified by {ratifiers}"
     for target, reason in predicted.items():

@@ -55,7 +55,8 @@ def describe_requested_images(agent: Agent, request: Request) -> tuple[ResolvedI
     """Describe how a request's images differ from the baseline's, contacting only allowed registries."""
     if not (images := images_in(request.artifacts)):
         return ()
-    baseline, allowed = find_baseline(agent, request), agent.settings.registries
+    baseline = find_baseline(agent, request)
+    allowed = agent.settings.registries
     before = {image.name: image.digest for image in images_in(baseline.request.artifacts if baseline else ())}
     wanted = [
         ImageQuery(address=image.address, name=image.name, before=before.get(image.name), registries=allowed)

@@ -111,7 +111,8 @@ def find_suspicious_version(version: str, last_versions: Sequence[str]) -> Itera
     """Warn if a version looks like a released version, such as 1.O for 1.0, or is lower than the latest."""
     if twins := [other for other in last_versions if other != version and _fold(other) == _fold(version)]:
         yield warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
-    own, last = version_numbers(version), version_numbers(last_versions[0]) if last_versions else ()
+    own = version_numbers(version)
+    last = version_numbers(last_versions[0]) if last_versions else ()
     if own and own < last:
         message = f"Version {version} is lower than the last released version, {last_versions[0]}"
         yield warning("lower-version", message)
@@ -239,7 +240,8 @@ def find_other_signers_warnings(
     if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
         is_critical = any(finding.severity is Severity.CRITICAL for _, finding in theirs)
         severity = Severity.CRITICAL if is_critical else Severity.WARNING
-        who, codes = sorted({name for name, _ in theirs}), sorted({finding.code for _, finding in theirs})
+        who = sorted({name for name, _ in theirs})
+        codes = sorted({finding.code for _, finding in theirs})
         message = f"{names_text(who)} reported warnings that this review did not find"
         yield Finding(code=COLLEAGUE_WARNED, severity=severity, message=message, details=(", ".join(codes),))
 

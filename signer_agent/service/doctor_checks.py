@@ -98,7 +98,8 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
     if settings.passphrase_file is not None:
         read_secret(str(settings.passphrase_file))
     for source in dict.fromkeys(filter(None, (agent.find_key_source(), settings.next_key))):
-        public, (first, _) = read_public_key(source), split_source(source)
+        public = read_public_key(source)
+        (first, _) = split_source(source)
         if not public.is_plain or first.startswith(SERVICES):
             open_key(source, bytes)  # This raises an error if the ssh-agent or the KMS cannot use the key.
         if (first.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
@@ -129,7 +130,8 @@ def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
-    settings, blocked = agent.settings, agent.state.blocked
+    settings = agent.settings
+    blocked = agent.state.blocked
     if settings.key is None:
         return
     key = agent.listed_key()
@@ -162,7 +164,8 @@ def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
 
 def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     require_readable(agent.state.settings)
-    state, at = agent.state, datetime.now(UTC)
+    state = agent.state
+    at = datetime.now(UTC)
     yield from (failed_check(*unconfirmed_texts(late)) for late in state.lagging_publishers if late.due <= at)
     for job in find_jobs_without_account(state.policy):
         yield warning(fill_template(JOB_WITHOUT_ACCOUNT, job.facts), ADD_ACCOUNT_HINT)
@@ -196,7 +199,8 @@ def _examine_duties(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_holder(agent: Agent) -> Iterator[DiagnosticResult]:
-    home, keys = agent.home, threshold_keys_of(agent.state.policy)
+    home = agent.home
+    keys = threshold_keys_of(agent.state.policy)
     products = [product for product, key in keys.items() if agent.settings.name in key.holders]
     if products and not home.is_running:
         yield failed_check("This key share holder is not running", "To start it", home.command("agent run"))
@@ -236,7 +240,8 @@ def _examine_publisher(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _check_write_access(home: AgentHome, directory: Path, product: str) -> DiagnosticResult:
-    access, name = read_write_access(home), shell_quote(str(directory))
+    access = read_write_access(home)
+    name = shell_quote(str(directory))
     if str(directory) not in access:
         message = f"The running publisher has not tested {name} yet"
         return failed_check(message, "Wait a few seconds, and then run", home.command("doctor"))

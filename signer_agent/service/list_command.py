@@ -135,7 +135,8 @@ def _duty_to_json(duty: Duty) -> dict[str, object]:
 
 def _proposals_to_sign(context: CommandContext) -> list[str]:
     """Return the digests of the proposed policies that wait for the user, except any that a thief signed."""
-    agent, state = context.agent, context.agent.state
+    agent = context.agent
+    state = context.agent.state
     return [
         proposal.policy.digest
         for proposal in open_proposals(agent.pending_if_possible(), agent)

@@ -58,7 +58,8 @@ def _check_page(page: str) -> None:
     from quorumseal.pages.approval_page import is_our_page
     from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
 
-    client, body = HttpClient(seconds=_MAX_SECONDS), bytearray()
+    client = HttpClient(seconds=_MAX_SECONDS)
+    body = bytearray()
     try:
         with client.open("GET", parse_http_url(f"{page}/"), {}) as (response, chunks):
             for chunk in chunks:

@@ -11,7 +11,8 @@ from signer_agent.agent import Agent
 
 def open_proposals(pending: PendingPolicyChanges, agent: Agent) -> list[Proposal]:
     """Return the proposals that could become the next policy, with any invalid signatures removed."""
-    state, found = agent.state, {}
+    state = agent.state
+    found = {}
     for proposal in pending.proposals:
         if _has_unsigned_root(proposal, state):
             continue

@@ -76,7 +76,9 @@ def await_enrollments(
         command: The arguments with which the user can continue later.
         email: A new signer's address, which only a new invitation can carry.
     """
-    name, screen, pending = options.name, open_screen(as_json=options.json), agent.transport.get_pending()
+    name = options.name
+    screen = open_screen(as_json=options.json)
+    pending = agent.transport.get_pending()
     if not options.new_invitation and (enrollments := find_enrollments(agent, pending, name)):
         if email:
             screen.line(f"{name} has already joined, so only the email address in their invitation applies.")

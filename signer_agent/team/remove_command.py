@@ -46,7 +46,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    leaving, successor = frozenset(options.names), options.successor
+    leaving = frozenset(options.names)
+    successor = options.successor
     with open_agent(options) as agent:
         config = arguments.read_config_to_change(agent)
         vacancies = find_vacancies(config, leaving)
@@ -66,7 +67,8 @@ def run(options: Options) -> int:
             raise UserFacingError(
                 "usage.arguments", "--account requires a successor", "Add --successor NAME."
             )
-        revoke, unblock = frozenset(options.revoke_key), frozenset(options.unblock)
+        revoke = frozenset(options.revoke_key)
+        unblock = frozenset(options.unblock)
         edit_options = replace(options.to_edit_options(), revoke=revoke, unblock=unblock)
         return propose(agent, config, edit_options, as_json=options.json)
 

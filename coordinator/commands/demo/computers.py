@@ -23,7 +23,9 @@ class Computers:
     """The computers of the demo. A command that fails ends the demo, and its output is shown."""
 
     def __init__(self, directory: Path, processes: ExitStack, stream: TextIO) -> None:
-        self.directory, self.stream, self._processes = directory, stream, processes
+        self.directory = directory
+        self.stream = stream
+        self._processes = processes
 
     def run(self, name: str, *arguments: str) -> str:
         """Run a command without showing its output, and return that output."""

@@ -80,10 +80,14 @@ class Story:
     """The demo's parts. The first release is ``file``, whose bundle and trust file are saved in ``kept``."""
 
     def __init__(self, computers: Computers, file: Path, kept: Path, *, is_interactive: bool) -> None:
-        self._computers, self._screen = computers, Screen(computers.stream)
-        self._file, self._kept, self._is_interactive = file, kept, is_interactive
+        self._computers = computers
+        self._screen = Screen(computers.stream)
+        self._file = file
+        self._kept = kept
+        self._is_interactive = is_interactive
         self._product, version = name_release(file.name)
-        self._release, self._part = f"{self._product}@{version}", 0
+        self._release = f"{self._product}@{version}"
+        self._part = 0
         self.bundle = kept / f"{self._release}.quorumseal.json"
         self.proof = ["--bundle", str(self.bundle), "--trust", str(kept / "trust.json"), "--allow-demo"]
 
@@ -95,7 +99,8 @@ class Story:
         self._release_and_verify()
         if not is_sample:
             self._release_baseline(f"{sample}@1.0.0")
-        late, hotfix = f"{sample}@1.1.0", f"{sample}@1.0.1"
+        late = f"{sample}@1.1.0"
+        hotfix = f"{sample}@1.0.1"
         self._start_timers(late, hotfix)
         self._reject_tampered(sample)
         self._check_threshold_signature()
@@ -137,7 +142,8 @@ class Story:
         computers.run_together({name: ["join", "--yes", "--code", code] for name in invitations})
 
     def _create_threshold_key(self) -> None:
-        computers, product = self._computers, ("--product", self._product)
+        computers = self._computers
+        product = ("--product", self._product)
         self._say("alice, dan, and erin each create one share of the threshold release key.")
         (computers.directory / "passphrase").write_text("only for this demo\n")
         share = "release-key", "share", *product, "--passphrase-file", "passphrase", "--json", "--backup"
@@ -150,7 +156,9 @@ class Story:
         computers.run_together(dict.fromkeys(_HOLDERS, ("release-key", "accept", "--yes")))
 
     def _release_and_verify(self) -> None:
-        computers, release, file = self._computers, self._release, self._file
+        computers = self._computers
+        release = self._release
+        file = self._file
         self._begin_part("A release waits for its quorum")
         self._say("alice requests the release, and she, dan, and erin approve it.")
         self._show_command("request", release, file.name)
@@ -203,10 +211,8 @@ class Story:
     def _reject_tampered(self, product: str) -> None:
         release = f"{product}@1.2.0"
         self._begin_part("Meanwhile, an attacker tampers with the next build, and dan reviews it")
-        previous, tampered = (
-            self._write_sample(f"{product}@1.0.0"),
-            self._write_sample(release, is_tampered=True),
-        )
+        previous = self._write_sample(f"{product}@1.0.0")
+        tampered = self._write_sample(release, is_tampered=True)
         self._computers.run("alice", "request", release, tampered, "--no-approve", "--yes")
         self._show_result("dan", "compare", previous, tampered, exit_code=ExitCode.REFUSED)
         self._decide("dan", "rejects the release", "reject", release, "--reason", "It steals npm tokens.")
@@ -216,7 +222,8 @@ class Story:
     def _check_threshold_signature(self) -> None:
         self._begin_part("A standard tool checks the first release's threshold signature", pause=True)
         self._say("The three shares made one ordinary Ed25519 signature, after the quorum was reached.")
-        directory, end = self._kept / f"{self._release}.signatures", time.monotonic() + _MAX_WAIT_SECONDS
+        directory = self._kept / f"{self._release}.signatures"
+        end = time.monotonic() + _MAX_WAIT_SECONDS
         while not directory.exists():
             self._computers.run("alice", "fetch", self._release, "--to", str(self._kept))
             if time.monotonic() > end:

@@ -64,7 +64,8 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
     if not 0 <= index < size or not _are_hashes(leaf, *proof, root):
         raise ProofError(_NOT_INCLUDED)
     # 2 and 3. Start at the leaf.
-    fn, sn = index, size - 1
+    fn = index
+    sn = size - 1
     r = leaf
     # 4. Move toward the root, using one hash of the proof at a time.
     for p in proof:
@@ -116,7 +117,8 @@ class Frontier(Frozen, kw_only=False):
         for leaf in leaves:
             if len(leaf) != HASH_SIZE:
                 raise ValueError(f"a leaf must be a hash of {HASH_SIZE} bytes")
-            node, level = leaf, 0
+            node = leaf
+            level = 0
             completed.append(Node(0, size, leaf))
             while size >> level & 1:
                 node = node_hash(edge.pop(), node)
@@ -157,7 +159,8 @@ def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
     if not 0 <= index < size:
         raise ValueError(f"there is no leaf {index} in a tree of {size} leaves")
     ranges: list[tuple[int, int]] = []
-    start, end = 0, size
+    start = 0
+    end = size
     while end - start > 1:
         middle = _split_range(start, end)
         if index < middle:

@@ -7,7 +7,8 @@ from typing import Annotated, Final, TypeAlias
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.objects import text_format
 
-_DER_INTEGER, _DER_SEQUENCE = 0x02, 0x30
+_DER_INTEGER = 0x02
+_DER_SEQUENCE = 0x30
 _MAX_NUMBER_BYTES: Final = 33
 """The size of a P-256 integer plus a leading zero byte. At this size, every DER length fits in one byte."""
 _PEM_LINE_CHARS: Final = 64
@@ -88,7 +89,8 @@ class SshReader:
         return self.take(self.number())
 
     def take(self, size: int) -> bytes:
-        taken, self._data = self._data[:size], self._data[size:]
+        taken = self._data[:size]
+        self._data = self._data[size:]
         if len(taken) != size:
             raise ValueError("it is truncated")
         return taken

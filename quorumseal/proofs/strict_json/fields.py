@@ -144,7 +144,8 @@ class FieldReader:
                 self.path(name) + ("" if index is None else f"[{index}]"), "an object", value
             )
         child = FieldReader(value, name)
-        child._parent, child._index = self, index
+        child._parent = self
+        child._index = index
         self._children.append(child)
         return child
 

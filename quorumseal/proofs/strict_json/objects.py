@@ -98,7 +98,8 @@ def _read_any_object(fields: FieldReader, name: str) -> dict[str, JsonValue]:
 
 
 _T = TypeVar("_T")
-_INLINE, _NOT_IN_JSON = "inline", "elsewhere"
+_INLINE = "inline"
+_NOT_IN_JSON = "elsewhere"
 Inline: TypeAlias = Annotated[_T, _INLINE]
 """Marks a nested object whose fields are written directly into its parent object."""
 NotInJson: TypeAlias = Annotated[_T, _NOT_IN_JSON]
@@ -181,7 +182,8 @@ def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
 
 
 def _format_of(kind: Any) -> FieldFormat:
-    metadata, bounds = getattr(kind, "__metadata__", ()), None
+    metadata = getattr(kind, "__metadata__", ())
+    bounds = None
     if metadata:
         kind = kind.__origin__
     for marker in metadata:
@@ -195,7 +197,8 @@ def _format_of(kind: Any) -> FieldFormat:
         return _integer_format(bounds or Bounds(0))
     if kind is timedelta:
         return _duration_format(bounds or Bounds(0, _MAX_SECONDS))
-    origin, (first, *_) = get_origin(kind), (*get_args(kind), None)
+    origin = get_origin(kind)
+    (first, *_) = (*get_args(kind), None)
     if origin is tuple:
         return _list_format(_format_of(first), bounds)
     if origin is frozenset:
@@ -208,7 +211,8 @@ def _format_of(kind: Any) -> FieldFormat:
 
 
 def _integer_format(bounds: Bounds) -> FieldFormat:
-    minimum, maximum = bounds.minimum, bounds.maximum
+    minimum = bounds.minimum
+    maximum = bounds.maximum
     return FieldFormat(lambda fields, name: fields.integer(name, at_least=minimum, at_most=maximum))
 
 

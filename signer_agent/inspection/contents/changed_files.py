@@ -72,8 +72,11 @@ class ReleaseComparer:
     """
 
     def __init__(self, versions: Versions, *, until: float, is_first: bool = False) -> None:
-        self.until, self._versions, self._is_first = until, versions, is_first
-        self._room, self._reserved = MAX_DIFF_WEIGHT, set[tuple[str, ...]]()
+        self.until = until
+        self._versions = versions
+        self._is_first = is_first
+        self._room = MAX_DIFF_WEIGHT
+        self._reserved = set[tuple[str, ...]]()
 
     def read(self, path: str, name: str) -> Inventory:
         """Return the inventory of the artifact at ``path``."""
@@ -105,7 +108,8 @@ class ReleaseComparer:
         others = list[Detail]()
         for change in changes:
             if change.contents and not change.has_room:
-                obstacle, name = change.contents.obstacle, change.name
+                obstacle = change.contents.obstacle
+                name = change.name
                 was = change.old or (old.files.get(self._versions.previous_name(name)) if old else None)
                 if obstacle is None:  # Large releases often have more documents and tests than surely fit.
                     is_new = (is_code(name) and not is_test(name)) or bool(_METADATA.search(name))
@@ -150,10 +154,12 @@ def reading_order(name: str) -> tuple[bool, bool]:
 
 
 def _count(old: Inventory | None, new: Inventory, changes: list[FileChange]) -> Observation:
-    count, size = count_text(len(new.files), "file"), _total_size(new)
+    count = count_text(len(new.files), "file")
+    size = _total_size(new)
     if old is None:
         return observe(Severity.FACT, "files", f"{count}, {size}")
-    added, removed = len(new.files.keys() - old.files.keys()), len(old.files.keys() - new.files.keys())
+    added = len(new.files.keys() - old.files.keys())
+    removed = len(old.files.keys() - new.files.keys())
     counts = f"{len(changes) - added - removed} changed, {added} added, {removed} removed"
     return observe(Severity.FACT, "files", f"{count} ({counts}), {size} (previously {_total_size(old)})")
 

@@ -37,8 +37,10 @@ def compare_release(inputs: InspectionInput, *, until: float) -> Iterator[Findin
         inputs: The release and its baseline.
         until: The deadline, as a value of ``time.monotonic``.
     """
-    cache, baseline = InventoryCache(inputs.memory), inputs.baseline
-    pairs, comparer = match_artifacts(inputs), make_comparer(inputs, until=until)
+    cache = InventoryCache(inputs.memory)
+    baseline = inputs.baseline
+    pairs = match_artifacts(inputs)
+    comparer = make_comparer(inputs, until=until)
     yield NOT_ASSESSED
     if inputs.is_first:
         yield fact("no-baseline", "There is no earlier release to compare with")
@@ -184,7 +186,8 @@ def _by_unversioned_name(artifacts: Sequence[LocalFile], version: str) -> dict[s
 
 def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
     """Say that images are not inspected, and warn about an image or a platform that the baseline lacks."""
-    images, baseline = _platforms_by_image(inputs.artifacts), inputs.baseline
+    images = _platforms_by_image(inputs.artifacts)
+    baseline = inputs.baseline
     if images:
         text = "The contents of container images were not inspected"
         yield unchecked("image-not-inspected", text, tuple(images))

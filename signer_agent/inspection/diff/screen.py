@@ -21,7 +21,8 @@ from signer_agent.inspection.diff.model import (
     quote_labeled_name,
 )
 
-_GUTTER, _CONTINUATION = " │ ", " ┆ "
+_GUTTER = " │ "
+_CONTINUATION = " ┆ "
 _COLORS: Final = {"+": "94", "-": "2"}
 """Added lines are blue instead of the usual green, because green is reserved for verified facts."""
 

@@ -25,8 +25,10 @@ from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 
 def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
     """Return the diff between a release and its baseline, with a warning for each unavailable artifact."""
-    comparer, cache = make_comparer(inputs, until=until), InventoryCache(inputs.memory)
-    builder, pairs = DiffBuilder(comparer), match_artifacts(inputs)
+    comparer = make_comparer(inputs, until=until)
+    cache = InventoryCache(inputs.memory)
+    builder = DiffBuilder(comparer)
+    pairs = match_artifacts(inputs)
 
     def open_package(file: LocalFile) -> Package | None:
         name = PurePosixPath(file.name).name

@@ -51,7 +51,8 @@ def read_statement(statement: JsonNode, *, is_signed: bool) -> EvidenceReport:
     """Return the report in a document that may be an in-toto statement. Unsigned provenance is not read."""
     if not statement.begins("_type", _STATEMENT):
         return read_scan(statement)
-    kind, predicate = statement.text("predicateType"), statement.part("predicate")
+    kind = statement.text("predicateType")
+    predicate = statement.part("predicate")
     if is_signed and kind.startswith("https://slsa.dev/provenance/"):
         report = EvidenceReport(topic=EvidenceKind.PROVENANCE)
     else:

@@ -68,7 +68,8 @@ def _evaluate_report(
     outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
     text = report.text
     if report.about and not any(report.about & digests for digests in artifacts.values()):
-        outcome, text = CheckOutcome.FAIL, f"the report names no file of this release by its hash: {text}"
+        outcome = CheckOutcome.FAIL
+        text = f"the report names no file of this release by its hash: {text}"
     elif report.topic is EvidenceKind.VULNERABILITIES and report.passed:
         outcome, caveat = _assess_scan_quality(report, at, has_sbom=has_sbom)
         text += caveat
@@ -176,7 +177,8 @@ def _compare_tests(
     if earlier.unread:
         message = f"Cannot read the evidence of {baseline.version} for comparison"
         yield warning("baseline-evidence", message, earlier.unread)
-    now, before = count_tests(evidence), count_tests(earlier)
+    now = count_tests(evidence)
+    before = count_tests(earlier)
     if 0 < now < before * _MIN_TEST_RATIO:
         message = f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
         yield warning("tests-fewer", message)

@@ -38,7 +38,8 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> InspectionRes
 
     for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
         codecs.lookup(encoding)
-    files, artifacts = _load(inputs.evidence), {file.name: _find_digests(file) for file in inputs.artifacts}
+    files = _load(inputs.evidence)
+    artifacts = {file.name: _find_digests(file) for file in inputs.artifacts}
     try:
         read = partial(write_claims, inputs, files, _load(earlier), artifacts)
         answer = run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)

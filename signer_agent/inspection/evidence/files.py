@@ -35,7 +35,8 @@ def write_claims(
 
 def read_evidence(files: Mapping[str, bytes | None]) -> Evidence:
     """Parse evidence files, given by name, and record their errors in the result. A missing file is None."""
-    reports, unread = list[EvidenceReport](), list[str]()
+    reports = list[EvidenceReport]()
+    unread = list[str]()
     for name, data in files.items():
         try:
             if data is None:

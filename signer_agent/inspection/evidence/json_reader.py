@@ -119,7 +119,8 @@ def read_time(text: str) -> datetime | None:
 
 def read_digest(algorithm: str, text: str) -> frozenset[str]:
     """Return a set with the digest as ``algorithm:hex``, or an empty set unless it is SHA-256 or SHA-512."""
-    algorithm, text = algorithm.lower(), text.lower()
+    algorithm = algorithm.lower()
+    text = text.lower()
     is_digest = re.fullmatch("[0-9a-f]+", text) and len(text) == _DIGEST_CHARS.get(algorithm)
     return frozenset({f"{algorithm}:{text}"} if is_digest else ())
 

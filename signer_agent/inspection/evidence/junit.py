@@ -23,7 +23,8 @@ def read_junit(data: bytes) -> EvidenceReport:
     """Parse a JUnit report. Test cases are counted, because the summary's totals can be missing or wrong."""
     tests = _Tests()
     parser = expat.ParserCreate()
-    parser.StartElementHandler, parser.EndElementHandler = tests.start, tests.end
+    parser.StartElementHandler = tests.start
+    parser.EndElementHandler = tests.end
     parser.StartDoctypeDeclHandler = tests.refuse_document_type
     try:
         parser.Parse(data, True)
@@ -62,7 +63,8 @@ class _Tests:
                 names = (attributes.get("classname", ""), attributes.get("name", ""))
                 self._name = ".".join(filter(None, names)) or "an unnamed test"
                 status = attributes.get("status", "").lower()
-                self._in_test, self._is_skipped = True, status in _NOT_RUN or not any(names)
+                self._in_test = True
+                self._is_skipped = status in _NOT_RUN or not any(names)
                 self._is_failed = status not in (*_PASSED, *_NOT_RUN)
             case "failure" | "error" if self._in_test:
                 self._is_failed = True
@@ -83,7 +85,8 @@ class _Tests:
         raise UnreadableEvidenceError("the XML has a DOCTYPE, which is not allowed in a test report")
 
     def report(self) -> EvidenceReport:
-        failures, ran = len(self.failed) + self.other_failures, self.count - self.skipped
+        failures = len(self.failed) + self.other_failures
+        ran = self.count - self.skipped
         text = f"{count_text(ran, 'test')} ran, {failures} failed, {self.skipped} skipped"
         if self.claims_failures and not failures:
             text += ", but the report's summary lists failures"

@@ -53,7 +53,12 @@ _EXTENSION: Final = "1.3.6.1.4.1.57264.1."
 _MAX_REASON_CHARS: Final = 120
 _ANY_TAG: Final = "refs/tags/*"
 """The default if the policy names no ref. Branches are excluded because any member can push a branch."""
-_RUNNER, _REPOSITORY, _COMMIT, _REF, _WORKFLOW, _TRIGGER = "11", "12", "13", "14", "18", "20"
+_RUNNER = "11"
+_REPOSITORY = "12"
+_COMMIT = "13"
+_REF = "14"
+_WORKFLOW = "18"
+_TRIGGER = "20"
 
 
 class ProvenanceError(Exception):
@@ -96,7 +101,8 @@ def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tup
         ProvenanceError: No attestation proves such a build. The error is an ``UnverifiableError`` if none of
             the attestations could be checked.
     """
-    builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
+    builds = list[VerifiedProvenance]()
+    errors = list[ProvenanceError]()
     for attestation in _read_attestations(data):
         try:
             builds.append(_verify_build(attestation, frozenset(digests), source))
@@ -274,7 +280,8 @@ def evaluate_provenance(
         message = "Build provenance was not verified because the policy names no source for this product"
         return unchecked("provenance-unverified", message)
     digests = frozenset[str]().union(*artifacts.values())
-    builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
+    builds = list[VerifiedProvenance]()
+    errors = list[ProvenanceError]()
     for data in signed:
         if time.monotonic() > until:
             errors.append(UnverifiableError("verifying all the provenance files took too long"))

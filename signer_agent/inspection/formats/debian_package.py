@@ -35,13 +35,15 @@ def read_deb(descriptor: int, size: int, collector: FileCollector) -> None:
 
     dpkg requires the control archive to come before the data archive.
     """
-    at, expected = len(MAGIC), ["debian-binary", "control.tar", "data.tar"]
+    at = len(MAGIC)
+    expected = ["debian-binary", "control.tar", "data.tar"]
     while at < size:
         header = pread(descriptor, _HEADER_BYTES, at)
         length = header[48:58].strip()
         if len(header) < _HEADER_BYTES or not length.isdigit():
             raise UnreadableArtifactError("the package is corrupt")
-        name, start = header[:16].decode("ascii", "replace").strip(" /"), at + _HEADER_BYTES
+        name = header[:16].decode("ascii", "replace").strip(" /")
+        start = at + _HEADER_BYTES
         at = start + int(length) + int(length) % 2
         data = read_part(descriptor, start, int(length))
         if name.startswith("_"):  # dpkg ignores these members, which are used for signatures, for example.
@@ -84,7 +86,8 @@ def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
     """
     if new.format is not ArchiveFormat.DEBIAN:
         return
-    entries, conffiles = sorted([*new.files, *new.directories]), new.texts.get("DEBIAN/conffiles", "")
+    entries = sorted([*new.files, *new.directories])
+    conffiles = new.texts.get("DEBIAN/conffiles", "")
     for name, file in old.files.items():
         if file.link:
             is_conffile = name in new.files and new.files[name].link != file.link and name in conffiles

@@ -55,7 +55,8 @@ class ResourceBudget:
 
     def __init__(self, packed_bytes: int, seconds: float) -> None:
         self._until = time.process_time() + seconds
-        self._files, self._name_bytes = MAX_FILES, MAX_NAMES_BYTES
+        self._files = MAX_FILES
+        self._name_bytes = MAX_NAMES_BYTES
         self._text_bytes = {True: MAX_TEXTS_BYTES, False: MAX_TEXTS_BYTES}
         self._bytes = self._max_bytes = MAX_UNPACKED_BYTES + MAX_UNPACKED_TIMES * packed_bytes
 
@@ -99,7 +100,8 @@ def read_part(descriptor: int, start: int, size: int) -> Iterator[bytes]:
         data = pread(descriptor, min(_CHUNK, size), start)
         if not data:
             raise UnreadableArtifactError("the file is truncated")
-        start, size = start + len(data), size - len(data)
+        start = start + len(data)
+        size = size - len(data)
         yield data
 
 
@@ -118,7 +120,9 @@ class _Deflate:
 
     def __init__(self, window_bits: int) -> None:
         self._inner = zlib.decompressobj(window_bits)
-        self.eof, self.unused_data, self.needs_input = False, b"", True
+        self.eof = False
+        self.unused_data = b""
+        self.needs_input = True
 
     def decompress(self, data: bytes, max_length: int = -1) -> bytes:
         unpacked = self._inner.decompress(self._inner.unconsumed_tail + data, max_length)
@@ -226,7 +230,8 @@ class BoundedStream:
         """Consume and return at most ``size`` bytes. The result is empty only at the end of the stream."""
         if not self._ready:
             self._ready = memoryview(next(self._chunks, b""))
-        data, self._ready = self._ready[:size], self._ready[size:]
+        data = self._ready[:size]
+        self._ready = self._ready[size:]
         self.position += len(data)
         return data
 

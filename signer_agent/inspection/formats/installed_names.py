@@ -73,7 +73,9 @@ def find_wheel_collisions(files: Iterable[str]) -> set[str]:
     options, so a data file counts as a collision if its path merely ends with the path of a library, script,
     or header.
     """
-    places, data_paths, other_paths = Counter[str](), set[str](), set[str]()
+    places = Counter[str]()
+    data_paths = set[str]()
+    other_paths = set[str]()
     for match in filter(None, map(_WHEEL_SCHEME.fullmatch, map(_fold, files))):
         scheme, path = match.groups()
         places[_SCHEME_DIRECTORIES.get(scheme, "") + re.sub(r"\Alib64/", "lib/", path)] += 1

@@ -34,7 +34,8 @@ def examine_text(data: bytes) -> tuple[Obstacle | None, int]:
 
     The caller must already have checked the file's size against ``MAX_FILE_BYTES``.
     """
-    unusual, lines = data.translate(None, _PRINTABLE), data.count(b"\n")
+    unusual = data.translate(None, _PRINTABLE)
+    lines = data.count(b"\n")
     stray = len(unusual.translate(None, _NOT_CONTROL))
     if not unusual.isascii():
         stray += len(data) - len(data.decode(errors="ignore").encode())

@@ -31,14 +31,22 @@ BLOCK: Final = 512
 CONTROL_DIRECTORY: Final = "DEBIAN"
 """The directory under which the control files of a Debian package are listed."""
 _MAX_HEADER_BYTES: Final = 1 << 20
-_SET_UID, _SET_GID, _GROUP_RUNS = 0o4000, 0o2000, 0o010
-_FILES, _HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY = (b"0", b"\0"), b"1", b"2", b"5"
+_SET_UID = 0o4000
+_SET_GID = 0o2000
+_GROUP_RUNS = 0o010
+_FILES = (b"0", b"\0")
+_HARD_LINK = b"1"
+_SYMBOLIC_LINK = b"2"
+_DIRECTORY = b"5"
 _DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
-_PAX, _PAX_FOR_ALL = b"x", b"g"
+_PAX = b"x"
+_PAX_FOR_ALL = b"g"
 _EXTENDED: Final = (*_LONG_NAMES, _PAX, _PAX_FOR_ALL)
 _HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s32s32s8s8s155s12s")
-_POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
+_POSIX = b"ustar\x0000"
+_GNU = b"ustar  \0"
+_OLDEST = bytes(8)
 _NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
 """Matches a numeric field that is octal, or binary and small enough for JavaScript to represent exactly."""
 _TIMES_AFTER_PREFIX: Final = re.compile(rb"\0[0-7]{11}\0[0-7]{11}\0\Z")
@@ -145,9 +153,12 @@ def _text(field: bytes) -> bytes:
 
 def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = "") -> None:
     """Add all entries of a tar to the collector. ``below`` is a directory prefix to add to their names."""
-    begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
+    begins_with_dot = set[bool]()
+    npm_names = set[bytes]()
+    short_names = list[bytes]()
     for entry in read_entries(stream):
-        name, mode = collector.read_name(entry.name), entry.describe_mode(with_owner=collector.in_system)
+        name = collector.read_name(entry.name)
+        mode = entry.describe_mode(with_owner=collector.in_system)
         collector.budget.spend_name(mode)
         if collector.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
             raise AmbiguousArchiveError("the package installs files that would be mistaken for control files")
@@ -206,12 +217,14 @@ def add_entry(
 
 def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
     """Yield each entry of a tar. The caller may read the entry's data from ``stream``, or leave it unread."""
-    extended, kinds = dict[bytes, bytes](), b""
+    extended = dict[bytes, bytes]()
+    kinds = b""
     while any(block := stream.read(BLOCK)):
         header = _read_header(block)
         if header.kind not in _EXTENDED:
             yield from _yield_and_skip(stream, _read_entry(header, extended, is_pax=kinds == _PAX))
-            extended, kinds = {}, b""
+            extended = {}
+            kinds = b""
             continue
         if kinds and kinds + header.kind not in (b"LK", b"KL"):
             raise AmbiguousArchiveError("the archive has several extended headers for one file")
@@ -220,7 +233,8 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
             # git archive stores the commit ID in this comment.
             _check_unambiguous(parsed.keys() == {b"comment"})
         else:
-            extended, kinds = extended | parsed, kinds + header.kind
+            extended = extended | parsed
+            kinds = kinds + header.kind
     if kinds or len(block) % BLOCK:
         raise UnreadableArtifactError("the archive is truncated")
     _check_nothing_follows(stream)
@@ -250,7 +264,9 @@ def _read_header(block: bytes) -> TarEntry:
     owner = (*ids, user.partition(b"\0")[0], group.partition(b"\0")[0])
     if form == _POSIX:
         prefix = _TIMES_AFTER_PREFIX.sub(b"", prefix)
-    name, link, prefix = _text(name), _text(link), _text(prefix)
+    name = _text(name)
+    link = _text(link)
+    prefix = _text(prefix)
     _check_unambiguous(name and not any(rest))
     _check_unambiguous(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
     _check_unambiguous(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
@@ -311,7 +327,8 @@ def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
     if kind in _LONG_NAMES:
         _check_unambiguous(_text(data) and data.endswith(b"\0"))
         return {_LONG_NAMES[kind]: _text(data)}
-    parsed, at = dict[bytes, bytes](), 0
+    parsed = dict[bytes, bytes]()
+    at = 0
     while at < len(data):
         length = _RECORD_LENGTH.match(data, at)
         if length is None or (at := at + int(length[1])) > len(data):

@@ -50,14 +50,19 @@ _MAX_LIST_BYTES: Final = 24 << 20
 _SIGNING_BLOCK_END: Final = struct.Struct("<Q16s")
 _MAX_SIGNING_BLOCK_BYTES: Final = 1 << 20
 _PAGE_BYTES: Final = 4096
-_COMPRESSION_LEVEL, _HAS_DESCRIPTOR, _UTF_8 = 0x6, 0x8, 0x800
-_STORED, _DEFLATED = 0, 8
-_MAX_32, _MAX_16 = 0xFFFFFFFF, 0xFFFF
+_COMPRESSION_LEVEL = 0x6
+_HAS_DESCRIPTOR = 0x8
+_UTF_8 = 0x800
+_STORED = 0
+_DEFLATED = 8
+_MAX_32 = 0xFFFFFFFF
+_MAX_16 = 0xFFFF
 _MAX_VERSION_NEEDED: Final = 46
 """unzip skips a file that needs a later version of the format."""
 _UNIX: Final = 3
 _DOS_LABEL_OR_DIRECTORY: Final = 0x18
-_ZIP_64, _UNICODE_NAME = 0x0001, 0x7075
+_ZIP_64 = 0x0001
+_UNICODE_NAME = 0x7075
 _HARMLESS_EXTRA_FIELD: Final = re.compile(
     rb"""\x0a\0.. \0{4}\x01\0\x18\0.{24} | UT.. (?:[\0-\x07].{4}|[\x03\x05\x06].{8}|\x07.{12})  # Timestamps
     | U[Xx].. (?:.{4}){0,3} | ux.. \x01.{2,18}  # User IDs, which no installer restores
@@ -89,7 +94,8 @@ class ZipMember(Frozen):
     @property
     def mode(self) -> str:
         """The permissions, with everything that decides whether an installer applies them."""
-        mode, is_directory = self.unix_mode, self.raw_name.endswith(b"/")
+        mode = self.unix_mode
+        is_directory = self.raw_name.endswith(b"/")
         parts = [f"{stat.S_IMODE(mode):04o}"] if mode else []
         if stat.S_ISLNK(mode):
             parts.append("symbolic link")
@@ -192,7 +198,8 @@ def _add_member(member: ZipMember, data: Iterator[bytes], collector: FileCollect
     # Without the flag, Python decodes a name as code page 437 and Java decodes it as UTF-8.
     if not member.raw_name.isascii() and not member.flags & _UTF_8:
         raise AmbiguousArchiveError("the archive has a non-ASCII file name whose encoding is not declared")
-    name, is_directory = collector.read_name(member.raw_name), member.raw_name.endswith(b"/")
+    name = collector.read_name(member.raw_name)
+    is_directory = member.raw_name.endswith(b"/")
     if is_directory:
         _check_agreement(not any(data))
         collector.add_directory(name, member.mode)
@@ -212,9 +219,12 @@ def _read_data(descriptor: int, member: ZipMember, start: int, budget: ResourceB
     """Yield the contents of a file, and check that a streaming reader finds the same end."""
     packed = read_part(descriptor, start, member.packed_size)
     is_deflated = member.method == _DEFLATED
-    checksum, size, tail = 0, 0, b""
+    checksum = 0
+    size = 0
+    tail = b""
     for data in inflate_raw(packed, budget) if is_deflated else budget.spend_chunks(packed):
-        checksum, size = crc32(data, checksum), size + len(data)
+        checksum = crc32(data, checksum)
+        size = size + len(data)
         if not is_deflated and member.flags & _HAS_DESCRIPTOR:
             # A streaming reader can only find the end of such a file by searching for a signature.
             _check_agreement(not _SIGNATURE.search(tail + data))
@@ -254,7 +264,8 @@ def _find_directory(descriptor: int, size: int) -> _Directory:
 def _list_members(descriptor: int, directory: _Directory) -> Iterator[ZipMember]:
     if directory.length > _MAX_LIST_BYTES:
         raise UnreadableArtifactError("the zip's central directory is too large")
-    listed, at = b"".join(read_part(descriptor, directory.start, directory.length)), 0
+    listed = b"".join(read_part(descriptor, directory.start, directory.length))
+    at = 0
     for _ in range(directory.count):
         if listed[at : at + 4] != b"PK\1\2" or at + _LISTED.size > len(listed):
             raise UnreadableArtifactError("the archive is corrupt")
@@ -262,7 +273,8 @@ def _list_members(descriptor: int, directory: _Directory) -> Iterator[ZipMember]
         _, made_by, version, flags, method, _, _, checksum, packed_size, size = fields[:10]
         name_length, extra_length, comment_length, disk, _, attributes, start = fields[10:]
         name_end = at + _LISTED.size + name_length
-        raw_name, extra_end = listed[at + _LISTED.size : name_end], name_end + extra_length
+        raw_name = listed[at + _LISTED.size : name_end]
+        extra_end = name_end + extra_length
         at = extra_end + comment_length
         _check_supported(version, flags, method)
         _check_agreement(not disk and not _SIGNATURE.search(listed, name_end - name_length, at))
@@ -291,11 +303,14 @@ def _check_supported(version: int, flags: int, method: int) -> None:
 def _read_extra_fields(extra: bytes, raw_name: bytes, *, padding: bytes) -> bytes | None:
     """Return the zip64 field if there is one, and reject any field that is not known to be harmless."""
     _check_agreement(not _SIGNATURE.search(extra))
-    zip64, at, end = None, 0, len(extra.rstrip(padding))
+    zip64 = None
+    at = 0
+    end = len(extra.rstrip(padding))
     while at < end:
         _check_agreement(at + 4 <= len(extra))
         kind, length = struct.unpack_from("<2H", extra, at)
-        data, at = extra[at + 4 : at + 4 + length], at + 4 + length
+        data = extra[at + 4 : at + 4 + length]
+        at = at + 4 + length
         _check_agreement(at <= len(extra))
         if kind == _ZIP_64:
             _check_agreement(zip64 is None and length <= struct.calcsize("<3QL"))

@@ -38,8 +38,10 @@ _NODE_SUFFIXES: Final = ("", ".js", "/index.js", "/package.json")
 
 def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions) -> Iterator[Observation]:
     """Yield a finding for each controlling file that was added, changed, or removed, and for new paths."""
-    before, now = find_controlling_files(old), find_controlling_files(new)
-    old_manifests, manifests = _read_manifests(old, before), _read_manifests(new, now)
+    before = find_controlling_files(old)
+    now = find_controlling_files(new)
+    old_manifests = _read_manifests(old, before)
+    manifests = _read_manifests(new, now)
     if unread := [name for name, manifest in manifests.items() if not manifest]:
         message = "Cannot read these files, so the scripts and dependencies that they declare are unknown"
         yield observe(Severity.CRITICAL, "unread-files", message, unread)
@@ -107,7 +109,9 @@ def _list_changes(name: str, row: Row, old: Inventory | None, new: Inventory | N
     """Return a controlling file's name and changed lines, or an empty list if all its changes are exempt."""
     if new is None:
         return [Detail(name, note="removed")]
-    file, text, old_text = new.files[name], new.texts.get(name), old.texts.get(name) if old else ""
+    file = new.files[name]
+    text = new.texts.get(name)
+    old_text = old.texts.get(name) if old else ""
     if file.link:  # An installer follows the link to a file that may have changed.
         return [Detail(name, note=f"a link to {file.link}, which was not compared")]
     was = old.files[name] if old else None

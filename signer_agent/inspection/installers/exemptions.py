@@ -121,7 +121,8 @@ def list_differences(old: Sequence[Line], new: Sequence[Line]) -> list[Detail]:
     """
     if [line.compared for line in old] == [line.compared for line in new]:
         return []
-    removed, added = _subtract(old, new, "-"), _subtract(new, old, "+")
+    removed = _subtract(old, new, "-")
+    added = _subtract(new, old, "+")
     lines = [*removed[:_LEADING_REMOVED_LINES], *added, *removed[_LEADING_REMOVED_LINES:]]
     return [line for line in lines if line.text.strip()] or [
         Detail("(only blank lines or the order of lines changed)")

@@ -75,8 +75,10 @@ def list_install_scripts(manifest: Manifest) -> dict[str, str]:
 
 def compare_manifests(old_text: str, new_text: str) -> list[Detail]:
     """Return the settings that differ, except new install scripts, which have their own critical finding."""
-    old, new = read_manifest(old_text), read_manifest(new_text)
-    old_scripts, new_scripts = list_install_scripts(old), list_install_scripts(new)
+    old = read_manifest(old_text)
+    new = read_manifest(new_text)
+    old_scripts = list_install_scripts(old)
+    new_scripts = list_install_scripts(new)
     ignored = _IGNORED_KEYS if old_scripts or new_scripts else _IGNORED_KEYS | _KEYS_FOR_SCRIPTS
     reported = {f"scripts.{name}" for name in new_scripts.keys() - old_scripts.keys()}
     before, after = (

@@ -87,7 +87,8 @@ def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[st
     for link in re.findall(r"""href=["']([^"'#]+)""", listing.text):
         url = urljoin(page, html.unescape(link))
         if listing.status_code == requests.codes.ok and unquote(urlsplit(url).path).endswith(f"/{name}"):
-            download, digest = _fetch(repository, url, allow_redirects=True), hashlib.sha256()
+            download = _fetch(repository, url, allow_redirects=True)
+            digest = hashlib.sha256()
             download.raise_for_status()
             for chunk in download.iter_content(1 << 20):
                 digest.update(chunk)
@@ -97,7 +98,9 @@ def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[st
 
 def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> None:
     """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
-    missing, served, differing = list[PackageFile](), set[str](), ""
+    missing = list[PackageFile]()
+    served = set[str]()
+    differing = ""
     for package in packages:
         served = _fetch_served_hashes(repository, page, package.basefilename)
         if other := served - {package.sha2_digest}:
@@ -130,7 +133,8 @@ def main() -> None:
     parser.add_argument("--check", action="store_true", help="check the files without uploading them")
     parser.add_argument("project", type=canonicalize_name)
     parser.add_argument("files", nargs="+")
-    options, version = parser.parse_intermixed_args(), os.environ["QUORUMSEAL_VERSION"]
+    options = parser.parse_intermixed_args()
+    version = os.environ["QUORUMSEAL_VERSION"]
     packages = [_read_package(path, options.project, version) for path in options.files]
     if len({package.basefilename for package in packages}) < len(packages):
         _refuse("Several files have the same name. Narrow the target's files in the policy.")

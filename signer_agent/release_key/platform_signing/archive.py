@@ -30,7 +30,8 @@ class ArchiveReader:
     """Reads an archive's files in order from the unpacker process, whose output is also untrusted."""
 
     def __init__(self, child: Popen[bytes], output: IO[bytes]) -> None:
-        self._child, self._output = child, output
+        self._child = child
+        self._output = output
 
     def find_next(self, max_bytes: int) -> tuple[str, Iterator[bytes]] | None:
         """Return the name of the next file and an iterator over its content, or None after the last file.
@@ -88,6 +89,7 @@ def write_archive(files: Mapping[str, Path], output: IO[bytes]) -> None:
     with tarfile.open(fileobj=output, mode="w|") as archive:
         for name, path in files.items():
             member = tarfile.TarInfo(name)
-            member.size, member.mtime = path.stat().st_size, int(time.time())
+            member.size = path.stat().st_size
+            member.mtime = int(time.time())
             with path.open("rb") as content:
                 archive.addfile(member, content)

@@ -133,7 +133,8 @@ def _extract_approved_files(incoming: ArchiveReader, request: Request, scratch: 
         UserFacingError: The archive does not contain exactly the approved files.
     """
     approved = {subject.name: subject.digest.sha256 for subject in files_in(request.artifacts)}
-    release, copies = f"{request.product} {request.version}", dict[str, Path]()
+    release = f"{request.product} {request.version}"
+    copies = dict[str, Path]()
     while found := incoming.find_next(MAX_FILE_BYTES):
         name, chunks = found
         if name not in approved or name in copies:

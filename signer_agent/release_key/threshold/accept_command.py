@@ -77,9 +77,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     home = AgentHome.find(options.home)
-    screen, public_files = Screen(sys.stderr if options.json else sys.stdout), {}
+    screen = Screen(sys.stderr if options.json else sys.stdout)
+    public_files = {}
     with Agent(home, seconds=COMMAND_SECONDS) as agent:
-        closed_logs, policy = len(home.read_closed_logs()), agent.sync().policy
+        closed_logs = len(home.read_closed_logs())
+        policy = agent.sync().policy
         if options.code is not None:
             position = load_policy(agent.history, policy.digest).position
             check_code_of_log(options.code, agent.replica, covering=position)
@@ -134,7 +136,8 @@ def open_share(product: str, key: ThresholdKey, agent: Agent) -> KeyShare:
 
 
 def _accept(share: KeyShare, acceptance: Acceptance, agent: Agent, screen: Screen, options: Options) -> None:
-    files, product = ShareFiles(agent.home), share.product
+    files = ShareFiles(agent.home)
+    product = share.product
     policies = files.find_policies(product, acceptance.key, agent.history)
     if not (changes := find_unaccepted(policies, agent.state.policy, product)):
         screen.say(Severity.PROVED, f"The policy has nothing new to accept for {product}.")
@@ -218,7 +221,8 @@ def _write_public_files(share: KeyShare, key: ThresholdKey, agent: Agent, screen
 
     The key comes from this holder's own record. The coordinator supplies only the certificate's signature.
     """
-    public, waiting = combine_shares(share.organization, share.product, key.shares), []
+    public = combine_shares(share.organization, share.product, key.shares)
+    waiting = []
     directory = agent.home.directory / _PUBLIC_KEYS / share.product
     with suppress(QuorumsealError):
         status = agent.transport.get_release_key_status()

@@ -67,7 +67,9 @@ class KeyShareHolder:
     """Answers the coordinator's signing tasks, one at a time."""
 
     def __init__(self, agent: Agent, now: Callable[[], datetime]) -> None:
-        self._agent, self._now, self._files = agent, now, ShareFiles(agent.home)
+        self._agent = agent
+        self._now = now
+        self._files = ShareFiles(agent.home)
         self._attempt: _Attempt | None = None
 
     def discard_expired_nonces(self) -> None:
@@ -83,9 +85,11 @@ class KeyShareHolder:
         Raises:
             QuorumsealError: The holder refuses the task.
         """
-        attempt, self._attempt = self._attempt, None
+        attempt = self._attempt
+        self._attempt = None
         permission = self._check(task)
-        share, key = permission.share, permission.key
+        share = permission.share
+        key = permission.key
         if not task.commitments:
             nonces = Nonces(share.secret, _randomness)
             self._attempt = _Attempt(permission=permission, nonces=nonces, started_at=self._now())
@@ -124,7 +128,9 @@ class KeyShareHolder:
         self, request: str, share: KeyShare, public: PublicKey, policies: Sequence[Policy]
     ) -> tuple[bytes, ...]:
         """Check that a release is valid and has an accepted quorum, and return the messages to sign."""
-        state, history, at = self._agent.state, self._agent.history, self._now()
+        state = self._agent.state
+        history = self._agent.history
+        at = self._now()
         release = load_ceremony(history, request)
         require(release.is_committed and release.request.product == share.product, "share.release_invalid")
         require(

@@ -42,7 +42,8 @@ def serve(context: AgentContext, stop: threading.Event) -> None:
 
 def _keep_polling(context: AgentContext, stop: threading.Event) -> None:
     """Poll until ``stop`` is set. Every error is retried, because it may be temporary."""
-    home, shown = context.home, set[str]()
+    home = context.home
+    shown = set[str]()
 
     def say(severity: Severity, text: str, command: str) -> None:
         if len(shown) > _MAX_REMEMBERED_MESSAGES:
@@ -64,11 +65,14 @@ def _keep_polling(context: AgentContext, stop: threading.Event) -> None:
 
 def poll(agent: Agent, stop: threading.Event, say: Callable[[Severity, str, str], None]) -> None:
     """Answer the coordinator's tasks until ``stop`` is set or an RPC fails, which discards any nonces."""
-    holder, files, reply = KeyShareHolder(agent, now), ShareFiles(agent.home), None
+    holder = KeyShareHolder(agent, now)
+    files = ShareFiles(agent.home)
+    reply = None
     while not stop.is_set():
         request = wire.PollSigningTaskRequest(reply=reply, acceptance=files.digest_acceptances())
         since = time.monotonic()
-        task, reply = agent.transport.poll_signing_task(request), None
+        task = agent.transport.poll_signing_task(request)
+        reply = None
         holder.discard_expired_nonces()
         if not task.id:  # A coordinator that responds instantly must not cause a busy loop.
             stop.wait(since + _PAUSE_SECONDS - time.monotonic())

@@ -54,7 +54,8 @@ class Options(HomeOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    add, either = parser.add_argument, parser.add_mutually_exclusive_group(required=True).add_argument
+    add = parser.add_argument
+    either = parser.add_mutually_exclusive_group(required=True).add_argument
     either("--product", type=read_name, help="the product that the key will sign")
     either("--restore", type=Path, metavar="FILE", help="restore a share from this backup")
     add("--backup", type=Path, metavar="FILE", help="write the share's encrypted backup to this new file")
@@ -78,11 +79,13 @@ def run(options: Options) -> int:
             share, backup = _find_or_create(str(options.product), options, agent)
     # The share is stored after its backup, so that no crash leaves a share that has never had a backup.
     files.add_share(share)
-    line, screen = write_share_line(share.public), Screen(sys.stdout)
+    line = write_share_line(share.public)
+    screen = Screen(sys.stdout)
     if options.json:
         print_json({"done": True, "product": share.product, "share": line})
         return ExitCode.DONE
-    kind, day = "demo key share" if share.is_demo else "key share", day_text(share.created_at)
+    kind = "demo key share" if share.is_demo else "key share"
+    day = day_text(share.created_at)
     screen.say(Severity.PROVED, f"This computer has a {kind} for {share.product}, created on {day}.")
     if backup:
         advice = "If you lose both the share and its backup, the key can never sign again."
@@ -121,7 +124,8 @@ def _restore(path: Path, options: Options, agent: Agent) -> KeyShare:
 
 def _find_or_create(product: str, options: Options, agent: Agent) -> tuple[KeyShare, Path | None]:
     """Return the newest share for a product or else a new share, and the backup if one was written."""
-    files, backup = ShareFiles(agent.home), options.backup
+    files = ShareFiles(agent.home)
+    backup = options.backup
     newest = files.find_newest(product)
     share = None if options.new else newest
     if backup is None or os.path.lexists(backup):
@@ -135,9 +139,11 @@ def _find_or_create(product: str, options: Options, agent: Agent) -> tuple[KeySh
         next_step = "Choose another name for the backup. If that file is the backup of this share, run:"
         raise UserFacingError("usage.file", f"{name} already exists", next_step, command=command)
     if share is None:
-        policy, settings = agent.sync_if_possible().policy, agent.settings
+        policy = agent.sync_if_possible().policy
+        settings = agent.settings
         if policy.find_rule(Action.RELEASE, product) is None:
-            reason, command = f"The policy has no product named {product}", agent.home.command("policy show")
+            reason = f"The policy has no product named {product}"
+            command = agent.home.command("policy show")
             raise UserFacingError("usage.arguments", reason, "To see the products, run:", command=command)
         secret, public = create_share(settings.organization, product, settings.name, os.urandom)
         share = KeyShare(

@@ -33,7 +33,8 @@ from quorumseal.threshold import frost
 from signer_agent.home.home import AgentHome
 
 _MAX_FILE_BYTES: Final = 64 << 10
-_ARGON2_PASSES, _ARGON2_BYTES = 3, 64 << 20
+_ARGON2_PASSES = 3
+_ARGON2_BYTES = 64 << 20
 """The cost of deriving a backup's key from its passphrase, from RFC 9106, section 4."""
 
 
@@ -84,7 +85,8 @@ class ShareFiles:
     """The key shares in an agent home directory. They are named after their public points."""
 
     def __init__(self, home: AgentHome) -> None:
-        self._home, self._directory = home, home.directory / "key-shares"
+        self._home = home
+        self._directory = home.directory / "key-shares"
 
     @property
     def has_shares(self) -> bool:
@@ -120,7 +122,8 @@ class ShareFiles:
 
     def find_policies(self, product: str, key: ThresholdKey, history: LogHistory) -> list[Policy]:
         """Return the policies from the accepted one to the active one, or none if the key needs accepting."""
-        accepted, closed_logs = self.find_acceptance(product), len(self._home.read_closed_logs())
+        accepted = self.find_acceptance(product)
+        closed_logs = len(self._home.read_closed_logs())
         if accepted is None or (accepted.key, accepted.closed_logs) != (key, closed_logs):
             return []
         found = history.find(index_keys.policy(accepted.policy))
