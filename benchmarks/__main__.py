@@ -49,9 +49,14 @@ def main() -> None:
     parser.add_argument("--cosign-only", action="store_true", help="run only the comparisons with cosign")
     arguments = parser.parse_args()
     short_rounds, bad_rounds, long_rounds = (31, 5, 7) if arguments.deep else (5, 1, 1)
-    releases, bad_inputs, megabytes = 27_000, None, 1000
+    releases = 27_000
+    bad_inputs = None
+    megabytes = 1000
     if arguments.smallest:
-        short_rounds, releases, bad_inputs, megabytes = 1, 2, 1, 1
+        short_rounds = 1
+        releases = 2
+        bad_inputs = 1
+        megabytes = 1
     with TemporaryDirectory() as scratch:
         directory = Path(scratch)
         _prepare(directory)
@@ -83,7 +88,8 @@ def _new_team(directory: Path, rounds: int) -> None:
     with open_process_org(directory / "team") as team:
         team.create_organization().release("1.0")
         team.publish("widget@1.0")
-        consumer, artifact = team.computer("consumer"), "widget-1.0.tar.gz"
+        consumer = team.computer("consumer")
+        artifact = "widget-1.0.tar.gz"
         if not team.verify("1.0", "--json").json["post_quantum"]:
             raise RuntimeError("a new team's proof is not post-quantum")
     words = (artifact, "--trust", "trust.json")

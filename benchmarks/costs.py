@@ -46,7 +46,8 @@ def run_once(command: Sequence[str], directory: Path, exits: Set[int] = frozense
     """Run a command, and return its cost and all of its output. Its exit code must be in ``exits``."""
     words = [sys.executable, "-I", "-S", "-c", _PARENT, *command]
     ended = subprocess.run(words, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, check=True)
-    (code, seconds, peak), output = ended.stdout.split(), ended.stderr.decode(errors="replace")
+    (code, seconds, peak) = ended.stdout.split()
+    output = ended.stderr.decode(errors="replace")
     if int(code) not in exits:
         problem = f"{' '.join(command)} exited with code {int(code)}, so the measurement is invalid"
         raise RuntimeError(f"{problem}:\n{output}")

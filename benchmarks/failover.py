@@ -90,7 +90,8 @@ class Deployment:
     def connect(self) -> GrpcTransport:
         """Connect as the online witness, so that no RPC makes an offline witness appear to be online."""
         home = self.home(_ONLINE_WITNESS)
-        certificate, key = (home / "coordinator.pem").read_bytes(), open_unencrypted_key(home / "agent.key")
+        certificate = (home / "coordinator.pem").read_bytes()
+        key = open_unencrypted_key(home / "agent.key")
         return connect(self._address, certificate, "acme", key)
 
     def serves(self, machine: str) -> bool:
@@ -105,7 +106,9 @@ class Load:
         self.checkpoints: set[Checkpoint] = set()
         self.both_served = False
         self._acknowledged_at: list[float] = []
-        self._deployment, self._versions, self._stopping = deployment, count(1), Event()
+        self._deployment = deployment
+        self._versions = count(1)
+        self._stopping = Event()
         self._keys = {name: open_unencrypted_key(deployment.home(name) / "signing.key") for name in THREE}
         self._threads: list[Future[None]] = []
 
@@ -149,7 +152,8 @@ class Load:
                             break
 
     def _sign_release(self, version: str) -> Iterator[Envelope]:
-        notes, artifacts = RequestNotes(deadline=now() + DAY).to_json(), (subject(content=version.encode()),)
+        notes = RequestNotes(deadline=now() + DAY).to_json()
+        artifacts = (subject(content=version.encode()),)
         sent_request = request(
             "alice", self._deployment.policy, now(), version=version, artifacts=artifacts, notes=notes
         )
@@ -166,7 +170,8 @@ class Load:
             yield sign_payload(write_payload(approval, sent_request.approval_subjects), self._keys[name])
 
     def _collect_checkpoints(self) -> None:
-        log, size = self._deployment.policy.log, 0
+        log = self._deployment.policy.log
+        size = 0
         with closing(self._deployment.connect()) as link:
             while not self._stopping.is_set():
                 with _unless_unreachable():
@@ -199,7 +204,8 @@ def count_lost_or_doubled(acknowledged: Iterable[Envelope], log: Sequence[bytes]
 
 def count_contradicting(checkpoints: Iterable[Checkpoint], log: Sequence[bytes]) -> int:
     """Count the checkpoints that do not describe a prefix of this log."""
-    tree, roots = Frontier(), {}
+    tree = Frontier()
+    roots = {}
     for entry in log:
         tree, _ = tree.extend([leaf_hash(entry)])
         roots[tree.size] = tree.root()

@@ -86,11 +86,13 @@ def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool
         old, new = (
             _fetch(attack.kind, attack.name, version, downloads) for version in (attack.old, attack.new)
         )
-        files, planted = read_package(new), team.computer("alice") / attack.name / new.name
+        files = read_package(new)
+        planted = team.computer("alice") / attack.name / new.name
         for edit in attack.edits:
             plant_edit(files, edit)
         write_package(planted, files)
-        release, previous = f"{attack.name}@{attack.new}", f"{attack.name}@{attack.old}"
+        release = f"{attack.name}@{attack.new}"
+        previous = f"{attack.name}@{attack.old}"
         _sign(team, "alice", f"request {release} '{planted}'")
         first = _review(team, "dave", release)
         team.run("bob", f"reject {release} --reason Measured. --yes")
@@ -98,7 +100,8 @@ def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool
         for approver in ("bob", "carol"):
             _sign(team, approver, f"approve {previous} '{old}'")
         _sign(team, "alice", f"request {release} '{planted}'")
-        update, missing = _review(team, "bob", release), _review(team, "dave", release)
+        update = _review(team, "bob", release)
+        missing = _review(team, "dave", release)
         print(f"{attack.name}, {attack.harm}")
         for case, found in (("first release", first), ("update", update), ("no previous release", missing)):
             print(f"      {case}: {', '.join(sorted(found)) or 'NO WARNING'}", flush=True)

@@ -59,7 +59,8 @@ def take_sample(state: LogState, transaction: Transaction, log_key: PrivateKey, 
     if found is None:
         raise RuntimeError("no status entry has been cosigned")
     status = sign_payload(write_payload(found[1]), log_key)
-    logs, commits = transaction.find(index_keys.LOGS), transaction.find(index_keys.COMMITS, newest=1)
+    logs = transaction.find(index_keys.LOGS)
+    commits = transaction.find(index_keys.COMMITS, newest=1)
     ceremonies = [load_ceremony(transaction, commit.entry.ceremony or "") for commit in commits]
     total = select(func.sum(func.length(entries.c.data)))
     sizes = {

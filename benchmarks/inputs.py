@@ -42,7 +42,8 @@ def status_with(acme: ExampleOrg, releases: int) -> bytes:
 def without_keys() -> Iterator[BadInput]:
     """Yield the inputs of an attacker without keys, such as a mirror, who can change only unsigned parts."""
     acme = ExampleOrg()
-    bundle, status = json.loads(acme.release()), acme.status()
+    bundle = json.loads(acme.release())
+    status = acme.status()
 
     def changed(**fields: Any) -> bytes:
         return canonical_json({**bundle, **fields})
@@ -74,7 +75,8 @@ def with_the_logs_key() -> Iterator[BadInput]:
         acme.submit_request(action="revoke", version="0.9", artifacts=()), "alice/p256 bob carol dan"
     )
     entries = json.loads(acme.commit(revoked))["entries"]
-    true, room = acme.status(), _MAX_PADDING_BYTES * 3 // 4
+    true = acme.status()
+    room = _MAX_PADDING_BYTES * 3 // 4
     statement = json.loads(read_file(true, StatusFile).status.payload)
 
     def changed(**fields: Any) -> bytes:

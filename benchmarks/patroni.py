@@ -45,8 +45,11 @@ class Node:
     """One Patroni process and the PostgreSQL server that it manages."""
 
     def __init__(self, name: str, directory: Path, etcd_port: int) -> None:
-        self.name, self.port, self.api_port = name, free_port(), free_port()
-        self._directory, self._etcd_port = directory, etcd_port
+        self.name = name
+        self.port = free_port()
+        self.api_port = free_port()
+        self._directory = directory
+        self._etcd_port = etcd_port
         self._patroni: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
@@ -96,7 +99,8 @@ class Node:
         return self.query("SELECT pg_is_in_recovery()") == [(False,)]
 
     def _settings(self) -> dict[str, object]:
-        api, server = f"127.0.0.1:{self.api_port}", f"127.0.0.1:{self.port}"
+        api = f"127.0.0.1:{self.api_port}"
+        server = f"127.0.0.1:{self.port}"
         return {
             "scope": "quorumseal",
             "name": self.name,
@@ -187,7 +191,8 @@ def _running(directory: Path, *command: str) -> Iterator[None]:
 def running_patroni(logs: Path) -> Iterator[PatroniCluster]:
     """Yield a healthy cluster.  Afterward, all its processes are gone, and their logs are in ``logs``."""
     port = free_port()
-    client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{free_port()}"
+    client = f"http://127.0.0.1:{port}"
+    peer = f"http://127.0.0.1:{free_port()}"
     etcd = (
         f"etcd --data-dir=etcd --listen-client-urls={client} --advertise-client-urls={client} "
         f"--listen-peer-urls={peer} --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}"

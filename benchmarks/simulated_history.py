@@ -211,7 +211,8 @@ class Simulation:
     """Plays the people of an organization and their clock."""
 
     def __init__(self, plan: Plan, settings: CoordinatorSettings) -> None:
-        self._plan, self._settings = plan, settings
+        self._plan = plan
+        self._settings = settings
         self._log_key = settings.open_log_key(settings.log_key[0])
         self._now = plan.end
 
@@ -250,7 +251,9 @@ class Simulation:
         writer.run(work).result()
 
     def _steps(self, observe: Callable[[Batch], None]) -> Iterator[Step]:
-        plan, month, month_starts = self._plan, 0, set(self._plan.month_starts)
+        plan = self._plan
+        month = 0
+        month_starts = set(self._plan.month_starts)
         yield plan.start, partial(self._change_staff, month)
         for day in range(plan.days):
             midnight = plan.start + day * DAY
@@ -272,7 +275,8 @@ class Simulation:
 
     def _change_staff(self, month: int, batch: Batch) -> None:
         """Adopt the default policy for a month's people, which expires a year later."""
-        staff, state = self._plan.staff(month), batch.state_machine.state
+        staff = self._plan.staff(month)
+        state = batch.state_machine.state
         roles = {name: {ROLES[seat % len(ROLES)]} for seat, name in enumerate(staff)}
         config = replace(
             suggest_policy_config("acme", PRODUCTS, roles, PolicySettings()),
@@ -295,7 +299,9 @@ class Simulation:
 
     def _start_new_log(self, day: int, batch: Batch) -> None:
         """Do what ``policy edit --retire-before DATE --keep ...`` does, including a signer's checks."""
-        plan, state, at = self._plan, state_of(batch), self._now
+        plan = self._plan
+        state = state_of(batch)
+        at = self._now
         context = PolicyContext(state=state, history=batch.transaction, stored_before=lambda _: state.size)
         retired = set[str]()
         if plan.releases_before(day - plan.keep_days) > 1:
@@ -319,7 +325,8 @@ class Simulation:
             ceremonies.append((f"{ceremonies[-1][0]}.9", "veto"))
         if ceremonies and day % 15 == 5:
             ceremonies += [(ceremonies[0][0], "revoke"), (f"{ceremonies[0][0]}.1", "release")]
-        random, began = Random(day), self._now
+        random = Random(day)
+        began = self._now
         for index, (release, action) in enumerate(ceremonies):
             self._advance(batch, began + 20 * 60 * index // len(ceremonies) * MINUTE)
             approvers = [random.choice(staff[seat :: len(ROLES)]) for seat in range(len(ROLES))]
@@ -327,7 +334,8 @@ class Simulation:
             if action == "veto":
                 self._veto(batch, release, [requester, approvers[0]], approvers[1])
             else:
-                policy, people = state_of(batch).policy, [requester, *approvers]
+                policy = state_of(batch).policy
+                people = [requester, *approvers]
                 _submit(batch, sign_ceremony(policy, release, people, self._now, action=action))
                 self._cosign(batch, random.choice(staff[:MAX_WITNESSES]))
         batch.state_machine.process_timers()

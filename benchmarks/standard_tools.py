@@ -7,7 +7,8 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from tests.harness import cached_programs
 
-QUORUM, KEY = "itself", "by the release key"
+QUORUM = "itself"
+KEY = "by the release key"
 
 
 class Tool(Frozen, kw_only=False):

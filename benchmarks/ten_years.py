@@ -62,7 +62,8 @@ from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 
 VETERAN: Final = "carol"
 """The administrator whose agent has had a replica since the first day."""
-_PLAN_FILE, _SIZES_FILE = "plan.json", "sizes.json"
+_PLAN_FILE = "plan.json"
+_SIZES_FILE = "sizes.json"
 _WITH_HOMES: Final = (*ADMINISTRATORS, NEWCOMER)
 
 
@@ -136,7 +137,8 @@ class GeneratedHistory:
         """
         with closing(Storage(self.settings.database, "acme")) as storage, storage.reading() as transaction:
             version = f"{transaction.size}.0"  # This is higher than every earlier version.
-        policy, at = self.read_state().policy, truncate_to_milliseconds(datetime.now(UTC))
+        policy = self.read_state().policy
+        at = truncate_to_milliseconds(datetime.now(UTC))
         with closing(
             connect(self.team.address, self.certificate, "acme", secret(agent_label("dan")))
         ) as link:
@@ -152,7 +154,8 @@ class GeneratedHistory:
         unfinished = self.team.directory / f"{_SIZES_FILE}.new"
         unfinished.write_text(json.dumps({"limits": LIMITS, "samples": samples}, indent=1))
         unfinished.replace(self.team.directory / _SIZES_FILE)
-        sizes, warnings = sample["sizes"], " ".join(sample["warnings"])
+        sizes = sample["sizes"]
+        warnings = " ".join(sample["warnings"])
         progress = f"{sample['at'][:10]}: log {sizes['logs']}, {sizes['all_entries']:,} entries in all"
         print(f"{progress}, {time.process_time():.0f} CPU seconds. {warnings}", file=sys.stderr, flush=True)
 

@@ -39,7 +39,8 @@ def main() -> None:
 
 def _measure_release(acme: ThresholdOrg, release: str) -> tuple[float, float]:
     """Return the seconds until the bundle is published, and until the signatures are."""
-    team, seen = acme.team, dict[str, float]()
+    team = acme.team
+    seen = dict[str, float]()
     acme.release(release, "bob")
     with closing(sqlite3.connect(team.computer(OPERATOR) / "quorumseal-coordinator/coordinator.db")) as log:
 

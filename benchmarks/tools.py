@@ -88,7 +88,8 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
 
 def _accepts(tool: Tool, consumer: Consumer, offer: Offer, *, expected: bool | None) -> bool:
     done = consumer.run(tool.command, offer)
-    is_accepted, lines = done.returncode == 0, done.stdout.strip().splitlines()
+    is_accepted = done.returncode == 0
+    lines = done.stdout.strip().splitlines()
     output = lines if expected not in (None, is_accepted) else [] if is_accepted else lines[-1:]
     print(f"{tool.name}, {offer.directory.name}: {done.returncode}", *output, sep="\n    ", file=sys.stderr)
     return is_accepted

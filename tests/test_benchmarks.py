@@ -58,7 +58,8 @@ def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) 
     generated = {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")}
 
     costs = output_of(f"benchmarks.ten_years_commands {tmp_path} --rounds 1")
-    assert (costs.count("(target 1.5)"), costs.count("(target 250)")) == (5, 1)
+    assert costs.count("(target 1.5)") == 5
+    assert costs.count("(target 250)") == 1
     assert "The replica takes" in costs
     assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == generated
 
@@ -91,7 +92,8 @@ def test_a_package_with_a_planted_attack_is_identical_to_one_built_with_that_con
     planted = {"b.py": b"limit = 1\n", "widget-1.0.dist-info/RECORD": b""}
     attacks.plant_edit(planted, attacks.Edit("b.py", "1", "9"))
     attacks.plant_edit(planted, attacks.Edit("a.py", "", ""))
-    one, other = tmp_path / "written" / name, tmp_path / "planted" / name
+    one = tmp_path / "written" / name
+    other = tmp_path / "planted" / name
     attacks.write_package(one, written)
     attacks.write_package(other, planted)
     assert one.read_bytes() == other.read_bytes()

@@ -102,7 +102,8 @@ def test_the_command_asks_for_a_newer_library_if_it_cannot_check_a_second_signat
     with inside(name), without_mldsa(defect):
         exit_code = main(["verify", *arguments])
     printed = capsys.readouterr().out
-    assert (exit_code, json.loads(printed)["code"]) == (2, "usage.install")
+    assert exit_code == 2
+    assert json.loads(printed)["code"] == "usage.install"
     assert "does not support ML-DSA" in printed
 
 
@@ -133,7 +134,8 @@ def test_the_cases_have_exactly_the_codes_of_the_specification() -> None:
 @pytest.mark.slow
 def test_the_committed_cases_match_the_generator_and_have_portable_names_and_sizes(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", "conformance.generator", tmp_path], cwd=PROJECT, check=True)
-    kept, written = files_in(CONFORMANCE), files_in(tmp_path)
+    kept = files_in(CONFORMANCE)
+    written = files_in(tmp_path)
     stale = sorted(name for name in kept | written if kept.get(name) != written.get(name))
     assert not stale, "run conformance/generate"
     assert start_runner("--unpack", tmp_path / "unpacked").returncode == 0
@@ -178,7 +180,8 @@ def test_the_runner_unpacks_nothing_if_its_arguments_are_invalid(
 ) -> None:
     with chdir(tmp_path):
         ran = start_runner(*arguments.split())
-    assert (ran.returncode, error in ran.stderr) == (2, True)
+    assert ran.returncode == 2
+    assert error in ran.stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -198,10 +201,12 @@ def test_the_runner_passes_only_the_expected_answer(
 ) -> None:
     ran = run("C7-nobody-approves", f"print({printed!r}); raise SystemExit({exit_code})")
     if fault is None:
-        assert (ran.returncode, ran.stdout) == (0, "1 of 1 cases passed\n")
+        assert ran.returncode == 0
+        assert ran.stdout == "1 of 1 cases passed\n"
         assert list(runner_scratch.iterdir()) == []
     else:
-        assert (ran.returncode, fault in ran.stdout) == (1, True)
+        assert ran.returncode == 1
+        assert fault in ran.stdout
 
 
 @pytest.mark.parametrize(
@@ -239,7 +244,8 @@ def test_the_runner_prints_a_command_that_reproduces_a_failure() -> None:
 
 def test_the_runner_refuses_its_own_option_after_the_program_name() -> None:
     ran = run("C7-nobody-approves", "--only")
-    assert (ran.returncode, "before the program" in ran.stderr) == (2, True)
+    assert ran.returncode == 2
+    assert "before the program" in ran.stderr
 
 
 @pytest.mark.slow

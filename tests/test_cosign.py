@@ -62,7 +62,8 @@ class Cosign:
     """The program, with one signature as a Sigstore bundle."""
 
     def __init__(self, directory: Path, envelope: Envelope, by: str) -> None:
-        self._directory, self._by = directory, by
+        self._directory = directory
+        self._by = by
         (directory / "bundle.json").write_bytes(sigstore_bundle(envelope, secret(by).public))
 
     def assert_result(

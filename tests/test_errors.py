@@ -40,7 +40,8 @@ def test_require_raises_with_its_code_and_facts_only_if_the_condition_is_false()
 def test_each_proof_error_class_has_a_fixed_code_and_a_detail(
     kind: Callable[[str], QuorumsealError], code: str
 ) -> None:
-    assert (kind("why").code, kind("why").facts) == (code, {"detail": "why"})
+    assert kind("why").code == code
+    assert kind("why").facts == {"detail": "why"}
 
 
 def test_quoted_truncates_long_text() -> None:
@@ -61,10 +62,12 @@ def test_quoted_escapes_quotation_marks_and_control_characters(text: str) -> Non
 def test_the_cause_of_an_error_is_a_fact_and_appears_in_its_json() -> None:
     error = UserFacingError("proposal.name", "Failed", "Retry.", cause="several", facts={"limit": 1})
     assert error.facts == {"limit": 1, "cause": "several"}
-    assert (error.code_and_cause, error.to_json()["cause"]) == ("proposal.name several", "several")
+    assert error.code_and_cause == "proposal.name several"
+    assert error.to_json()["cause"] == "several"
 
 
 @pytest.mark.parametrize("cause", ["", "https://evil.example", "run this", "a\n", "a" * 33, 7, ("a",)])
 def test_a_cause_that_is_not_a_short_word_is_never_displayed(cause: Fact) -> None:
     error = QuorumsealError("request.quota", cause=cause)
-    assert (error.code_and_cause, error.identifiers()) == ("request.quota", {"code": "request.quota"})
+    assert error.code_and_cause == "request.quota"
+    assert error.identifiers() == {"code": "request.quota"}

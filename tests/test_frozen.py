@@ -69,7 +69,11 @@ class Pair(NamedTuple):
 
 def test_a_frozen_object_has_its_given_fields_and_defaults() -> None:
     box = Box(name="a")
-    assert (box.name, box.size, box.things, box.label, box.kind) == ("a", 1, [], "a of 1", "thing")
+    assert box.name == "a"
+    assert box.size == 1
+    assert box.things == []
+    assert box.label == "a of 1"
+    assert box.kind == "thing"
     assert Box(name="a").things is not box.things
     assert Point(1) == Point(x=1, y=0)
 
@@ -118,7 +122,9 @@ def test_missing_or_unknown_constructor_arguments_raise_type_error(given: dict[s
 
 def test_positional_fields_stay_positional_in_a_subclass() -> None:
     spot = Spot(1, 2, color="red")
-    assert (spot.x, spot.y, spot.color) == (1, 2, "red")
+    assert spot.x == 1
+    assert spot.y == 2
+    assert spot.color == "red"
     with pytest.raises(TypeError):
         Spot(1, 2, "red")  # type: ignore[call-arg]
 
@@ -126,7 +132,8 @@ def test_positional_fields_stay_positional_in_a_subclass() -> None:
 def test_positional_fields_work_in_match_statements() -> None:
     match Point(1, 2):
         case Point(x, y):
-            assert (x, y) == (1, 2)
+            assert x == 1
+            assert y == 2
 
 
 def test_a_value_can_be_pickled() -> None:

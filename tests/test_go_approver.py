@@ -50,7 +50,8 @@ def test_the_example_refuses_altered_files_approves_one_release_and_vetoes_anoth
             return CommandResult(done.returncode, done.stdout, done.stderr)
 
         # The first file needs two chunks, and the first of them exceeds gRPC's default limit.
-        first, second = org.build("1.0", "widget\n" * 700_000), org.build("1.1")
+        first = org.build("1.0", "widget\n" * 700_000)
+        second = org.build("1.1")
         org.run("alice", f"request widget@1.0 {first} --reason Übergabe --yes --accept-warnings unreadable")
         org.run("alice", f"request widget@1.1 {second} --yes")
         good, bad = (line.split()[0] for line in bob("list").out.splitlines())
@@ -60,7 +61,8 @@ def test_the_example_refuses_altered_files_approves_one_release_and_vetoes_anoth
         assert refused.exit == 1
         assert f"{first}: the file does not match the hash in the request" in refused.err
         assert "nothing was signed" in bob("approve", "-files", ".", bad, answer="no").err
-        assert (org.state("1.0"), org.state("1.1")) == ("waiting", "waiting")
+        assert org.state("1.0") == "waiting"
+        assert org.state("1.1") == "waiting"
 
         approved = bob("approve", "-download", ".", good)
         assert approved.exit == 0, approved.err

@@ -28,11 +28,14 @@ DEFAULTS: Final = {
     **dict.fromkeys(("STOP", "ACTOR", "TWIN", "RECOVER", "CHANGE", "ROOT", "EARLY", "AT_ONCE"), "0"),
     **dict.fromkeys(("ABORT", "ASLEEP", "GOAL"), "0"),
 }
-VETO, REVOCATION, POLICY = "STOP=2", "STOP=5", "STOP=7"
+VETO = "STOP=2"
+REVOCATION = "STOP=5"
+POLICY = "STOP=7"
 HOST, USER, HOLDER = "ACTOR=1", "ACTOR=2", "ACTOR=3"  # The default actor is a publisher.
 WHILE_OPEN: Final = "VERSION=0"
 """Logs the veto only while the first request is open, which keeps the largest searches within minutes."""
-FIND_RELEASE, FIND_CONFIRMATION = "GOAL=1", "GOAL=2"
+FIND_RELEASE = "GOAL=1"
+FIND_CONFIRMATION = "GOAL=2"
 ALICE, BOB, CAROL, PUBLISHER, SERVER, SECOND_SERVER = (1 << reader for reader in range(6))
 PEOPLE: Final = ALICE | BOB | CAROL
 

@@ -105,7 +105,8 @@ def test_a_hybrid_witness_writes_the_hints_and_signs_the_message_of_the_example(
     key = HybridPrivateKey(secret("alice"), SECOND_KEY)  # The two lines do not depend on the first key.
     lines = cosign(checkpoint, key, WITNESS.name, at=datetime.fromisoformat("2027-01-04T09:00:00Z"))
     _, mldsa_line, key_line = (b64decode(line.split()[2]) for line in lines.splitlines())
-    assert (mldsa_line[:4].hex(), key_line[:4].hex()) == (values["ML-DSA line hint"], values["key line hint"])
+    assert mldsa_line[:4].hex() == values["ML-DSA line hint"]
+    assert key_line[:4].hex() == values["key line hint"]
     mldsa44.verify(SECOND_KEY.raw, mldsa_line[12:], bytes.fromhex(values["ML-DSA message"]))
 
 

@@ -196,7 +196,8 @@ def test_the_example_proposal_creates_the_example_organization() -> None:
 
 
 def test_the_example_envelopes_have_valid_signatures_on_the_example_payloads() -> None:
-    (request, signed_request), (enrollment, signed_enrollment) = examples("Request"), examples("Enrollment")
+    (request, signed_request) = examples("Request")
+    (enrollment, signed_enrollment) = examples("Enrollment")
     (shown,) = labeled(section("Invitation"), "invitation")
     invitation = read_invitation(shown["invitation"])
 
@@ -205,7 +206,8 @@ def test_the_example_envelopes_have_valid_signatures_on_the_example_payloads() -
     opened = open_enrollment(read_object(signed_enrollment, Envelope))
     assert opened == read_payload(enrollment, Enrollment)
     assert opened.voucher == Key.of(invitation.key.public)
-    assert (invitation.code.hex(), opened.voucher.public) == (shown["code"], shown["public"])
+    assert invitation.code.hex() == shown["code"]
+    assert opened.voucher.public == shown["public"]
 
 
 def test_the_example_shares_have_valid_proofs_and_add_up_to_the_example_key() -> None:
@@ -218,7 +220,8 @@ def test_the_example_shares_have_valid_proofs_and_add_up_to_the_example_key() ->
 
 
 def test_the_example_cosignature_is_valid() -> None:
-    policy, body = read_example_policy(), example(CosignatureNote).to_json()
+    policy = read_example_policy()
+    body = example(CosignatureNote).to_json()
     entry = Entry(type=EntryType.NOTE, at=policy.expires, policy=policy.digest, body=body)
 
     assert open_cosignature(entry, policy.log).witness == "acme/alice"
@@ -258,13 +261,15 @@ def test_the_guide_shows_the_exact_bytes_and_the_signature_of_a_decision(name: s
     subjects = request.approval_subjects if name == "approval" else NOTHING
     assert json.loads(payload)["subject"] == [subject.to_json() for subject in subjects]
     assert [payload] == examples(name.title())
-    assert (shown["length"], shown["digest"]) == (str(len(payload)), decision.digest)
+    assert shown["length"] == str(len(payload))
+    assert shown["digest"] == decision.digest
     signature = Signature(keyid=key("bob").id, sig=b64decode(shown["sig"]))
     assert key("bob").has_signed(Envelope(payload=payload, signatures=(signature,)))
 
 
 def test_the_guide_shows_one_key_as_a_file_as_a_seed_and_as_an_id(tmp_path: Path) -> None:
-    (pem, _), (shown,) = blocks(section("Key files", GUIDE), "text"), labeled(GUIDE, "seed")
+    (pem, _) = blocks(section("Key files", GUIDE), "text")
+    (shown,) = labeled(GUIDE, "seed")
     file = tmp_path / "signing.key"
     file.touch(mode=0o600)
     file.write_text(pem + "\n")

@@ -77,7 +77,8 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
 
 def _pack_files(files: Mapping[str, bytes]) -> dict[str, object]:
     """Return the fields that contain a case's files. Only a file that is not UTF-8 is encoded in base64."""
-    texts, binaries = {}, {}
+    texts = {}
+    binaries = {}
     for path, data in sorted(files.items()):
         try:
             texts[path] = data.decode()

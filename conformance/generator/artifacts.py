@@ -9,7 +9,9 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from tests.harness.documents import ARTIFACT, GOOD, subject
 
-LINUX, MACOS, EVIL = b"for Linux\n", b"for macOS\n", b"evil\n"
+LINUX = b"for Linux\n"
+MACOS = b"for macOS\n"
+EVIL = b"evil\n"
 IMAGE: Final = replace(subject("image", b"a manifest\n"), uri="registry.example/widget")
 RENAMED: Final = "--renamed"
 

@@ -82,7 +82,8 @@ OTHER_PROGRAM: Final = b'{"load": 0.5}\n'
 UNSIGNED: Final = put("status.signatures.0.sig", encode_base64(bytes(64)))
 CURRENT: Final = RELEASED.status().files[STATUS]
 RENEWED: Final = RELEASED.change(root=ROOT)
-BEFORE_THE_PIN, AFTER_THE_PIN = CURRENT, RENEWED.status().files[STATUS]
+BEFORE_THE_PIN = CURRENT
+AFTER_THE_PIN = RENEWED.status().files[STATUS]
 UPDATED: Final = RELEASED.trusting(root=RENEWED.log.governance.root.digest).having(
     {KEPT_STATUS: AFTER_THE_PIN}
 )

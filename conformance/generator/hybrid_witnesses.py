@@ -13,7 +13,8 @@ from quorumseal.proofs.signatures.encodings import encode_base64
 from tests.harness.documents import START, log, witness_name
 from tests.harness.keys import second_secret, secret
 
-ALICE, MALLORY = "alice/hybrid", "mallory/hybrid"
+ALICE = "alice/hybrid"
+MALLORY = "mallory/hybrid"
 NAME: Final = witness_name(ALICE)
 KEY_KIND: Final = b"\xffquorumseal.dev/key"
 SECONDS: Final = int(START.timestamp())
@@ -86,7 +87,9 @@ def _flip_first_bit(timed: bytes) -> bytes:
     return flip_last_bit(timed[:9]) + timed[9:]
 
 
-ED25519, MLDSA, KEY = _ed25519(), _mldsa(), _key()
+ED25519 = _ed25519()
+MLDSA = _mldsa()
+KEY = _key()
 INVALID: Final = _mldsa(edit=_flip_first_bit)
 CAROL: Final = witness_name("carol")
 

@@ -38,8 +38,10 @@ from tests.harness.keys import key
 
 SCALAR: Final = 2**200 + 1
 PUBLIC: Final = point(SCALAR)
-OF_ED25519, OF_P256 = key("alice"), key("alice/p256")
-ED25519_PREFIX, P256_PREFIX = ED25519.public.spki[:-32], P256.public.spki[:-65]
+OF_ED25519 = key("alice")
+OF_P256 = key("alice/p256")
+ED25519_PREFIX = ED25519.public.spki[:-32]
+P256_PREFIX = P256.public.spki[:-65]
 ODD_Y: Final = P256.public.raw[-1] & 1
 
 

@@ -37,7 +37,10 @@ from quorumseal.kernel.policy import Root
 from quorumseal.kernel.signers import Signer
 from tests.harness.documents import DAY, HOUR, log, need, revoked_keys, sign, signer
 
-ALICE, DAN, ERIN, RITA = "alice/hybrid", "dan/hybrid", "erin/hybrid", "rita/hybrid"
+ALICE = "alice/hybrid"
+DAN = "dan/hybrid"
+ERIN = "erin/hybrid"
+RITA = "rita/hybrid"
 APPROVERS: Final = f"{ALICE} {DAN}"
 MIXED_ROOT: Final = root_of(ALICE, "carol", threshold=1)
 TWO_OF_THREE: Final = root_of(ALICE, "bob/hybrid/2", "carol")

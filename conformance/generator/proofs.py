@@ -76,7 +76,8 @@ def _cosigned_by_weak_key(witnesses: str) -> Scene:
     The given ``witnesses`` also cosign.
     """
     weak = replace(key("alice/witness"), public=encode_base64(ED25519.public.spki[:-32] + NEUTRAL))
-    scene, name = _witness_key(weak, witnesses), witness_name("alice")
+    scene = _witness_key(weak, witnesses)
+    name = witness_name("alice")
     made = schnorr(NEUTRAL, 0)(f"cosignature/v1\ntime {SECONDS}\n{scene.log.checkpoint.text}".encode())
     line = _line(name, b"\x04", NEUTRAL, SECONDS.to_bytes(8) + made)
     return scene.edit(BUNDLE, alter("proofs.0.checkpoint", lambda note: note + line))

@@ -44,11 +44,19 @@ from tests.harness.documents import (
 from tests.harness.keys import key
 from tests.harness.unchecked_log import UncheckedLog
 
-ACCEPTED, USAGE = "accepted", "usage"
-POST_QUANTUM, CLASSICAL = "post-quantum", "classical"
+ACCEPTED = "accepted"
+USAGE = "usage"
+POST_QUANTUM = "post-quantum"
+CLASSICAL = "classical"
 """Like ``ACCEPTED``, but the case also states the value of ``post_quantum`` (V8)."""
-BUNDLE, STATUS, TRUST, KEPT_STATUS = "bundle.json", "status.json", "trust.json", "trust.status.json"
-SKEW, WEEK, TICK, SECOND = 5 * MINUTE, 7 * DAY, timedelta(milliseconds=1), timedelta(seconds=1)
+BUNDLE = "bundle.json"
+STATUS = "status.json"
+TRUST = "trust.json"
+KEPT_STATUS = "trust.status.json"
+SKEW = 5 * MINUTE
+WEEK = 7 * DAY
+TICK = timedelta(milliseconds=1)
+SECOND = timedelta(seconds=1)
 
 
 class Scene(Frozen, eq=False):
@@ -109,7 +117,8 @@ class Scene(Frozen, eq=False):
 
     def commit(self, witnesses: str = "alice", **changes: Any) -> Self:
         """Commit the request. The consumer receives its bundle, unless it is a revocation or a hold."""
-        scene, asked = self.write("commit", **changes), self.asked
+        scene = self.write("commit", **changes)
+        asked = self.asked
         revocation = Revocation(
             product=asked.product,
             version=asked.version,

@@ -17,9 +17,11 @@ N: Final = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 NEUTRAL: Final = (1).to_bytes(32, "little")
 NEUTRAL_MISSPELT: Final = (2**255 - 19 + 1).to_bytes(32, "little")
 OF_ORDER_8: Final = bytes.fromhex("c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a")
-ED25519, P256 = secret("alice"), secret("alice/p256")
+ED25519 = secret("alice")
+P256 = secret("alice/p256")
 PAGE: Final = "https://approve.acme.example"
-ED25519_TYPE, P256_TYPE = b"sk-ssh-ed25519@openssh.com", b"sk-ecdsa-sha2-nistp256@openssh.com"
+ED25519_TYPE = b"sk-ssh-ed25519@openssh.com"
+P256_TYPE = b"sk-ecdsa-sha2-nistp256@openssh.com"
 CLIENT: Final = '{"type":"webauthn.get","challenge":"CHALLENGE","origin":"ORIGIN","crossOrigin":false}'
 
 
@@ -97,7 +99,8 @@ def passkey(
         said = (
             client.replace("ORIGIN", origin).replace("CHALLENGE", challenge).encode(errors="surrogateescape")
         )
-        head, known_as = bytes([flags]) + counter.to_bytes(4), host or origin.split("/")[2].split(":")[0]
+        head = bytes([flags]) + counter.to_bytes(4)
+        known_as = host or origin.split("/")[2].split(":")[0]
         bare = _bare_p256(_hash(known_as.encode()) + head + extensions + _hash(said))
         tail = _strings((named or origin).encode(), said, extensions)
         return _strings(b"webauthn-" + P256_TYPE, bare) + head + tail

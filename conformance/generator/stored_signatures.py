@@ -26,7 +26,8 @@ def stored_signatures(*, save: bool) -> Iterator[None]:
 
     If ``save`` is true, the file afterward contains exactly the signatures that were used.
     """
-    data, sign = _FILE.read_bytes(), MlDsaPrivateKey.sign
+    data = _FILE.read_bytes()
+    sign = MlDsaPrivateKey.sign
     records = (data[start : start + _RECORD_BYTES] for start in range(0, len(data), _RECORD_BYTES))
     stored = {record[:_HASH_BYTES]: record[_HASH_BYTES:] for record in records}
     used: dict[bytes, bytes] = {}

@@ -14,7 +14,12 @@ def pack(directory: Path, archive: Path, at: int) -> None:
 
     def normalize(entry: tarfile.TarInfo) -> tarfile.TarInfo:
         mode = 0o755 if entry.mode & 0o100 else 0o644
-        entry.mtime, entry.mode, entry.uid, entry.gid, entry.uname, entry.gname = at, mode, 0, 0, "", ""
+        entry.mtime = at
+        entry.mode = mode
+        entry.uid = 0
+        entry.gid = 0
+        entry.uname = ""
+        entry.gname = ""
         return entry
 
     with tarfile.open(archive, "w", format=tarfile.USTAR_FORMAT) as packed:

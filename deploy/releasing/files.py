@@ -29,7 +29,8 @@ def make_release(directory: Path, scratch: Path) -> None:
         )
     version = tomllib.loads(Path("pyproject.toml").read_text())["project"]["version"]
     commit, seconds = run("git", "rev-list", "-1", "--no-commit-header", "--format=%H %ct", "HEAD").split()
-    at, stem = int(seconds), f"quorumseal-{version}"
+    at = int(seconds)
+    stem = f"quorumseal-{version}"
     os.environ.update(SOURCE_DATE_EPOCH=seconds, GOTOOLCHAIN=GO)
 
     # Build the Python packages first, while the checkout contains only committed files.
@@ -45,7 +46,8 @@ def make_release(directory: Path, scratch: Path) -> None:
     run("deploy/github-action/build", DIST=str(scratch))
     pack(scratch / "github-action", directory / f"{stem}-github-action.tar", at)
 
-    image, layout = directory / f"{stem}-image.tar", scratch / "layout"
+    image = directory / f"{stem}-image.tar"
+    layout = scratch / "layout"
     base_id = build_image(base, layout, scratch / "store", at)
     pack(layout, image, at)
     inside[image.name] = [components.describe_base(base, base_id), *components.list_python_packages(layout)]

@@ -31,7 +31,8 @@ def run(*command: str | Path, cwd: Path | None = None) -> str:
 
 
 def rehearse(directory: Path) -> None:
-    repository, files = directory / "repository", directory / "release"
+    repository = directory / "repository"
+    files = directory / "release"
     run("git", "clone", "--quiet", "--config=advice.detachedHead=false", ROOT, repository)
     version = tomllib.loads((repository / "pyproject.toml").read_text())["project"]["version"]
     run("git", "-c", "tag.gpgSign=false", "tag", "--force", f"v{version}", cwd=repository)
@@ -85,7 +86,8 @@ def serve_from_image(team: ProcessOrg, image: Path) -> Iterator[dict[str, str]]:
 
 
 def approve(team: ProcessOrg, files: Path, version: str) -> None:
-    release, directory = f"quorumseal@{version}", shlex.quote(str(files))
+    release = f"quorumseal@{version}"
+    directory = shlex.quote(str(files))
     sign(team, "alice", f"request {release} {directory} --evidence {directory}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {directory}")
     expect("the approver is shown the SBOM", f"not interpreted │ quorumseal-{version}.cdx.json" in shown)
@@ -108,7 +110,8 @@ def sign(team: ProcessOrg, name: str, line: str) -> str:
 
 def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> None:
     """Build the tag again outside the agent, and let ``approve_matching`` approve the result."""
-    elsewhere, built = team.computer("elsewhere"), team.directory / "built"
+    elsewhere = team.computer("elsewhere")
+    built = team.directory / "built"
     variables = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
     variables |= {"HOME": str(elsewhere), "TMPDIR": str(elsewhere), "TZ": "Pacific/Kiritimati", "LC_ALL": "C"}
     built.mkdir()
@@ -140,7 +143,8 @@ def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> No
 
 def install(team: ProcessOrg, version: str) -> None:
     download = team.computer("stranger")
-    files, installed = download / "files", download / "installed/bin"
+    files = download / "files"
+    installed = download / "installed/bin"
     options = f"verify files --trust trust.json --product quorumseal --version {version}"
     print(team.run("stranger", options).out)
     run(sys.executable, "-m", "venv", installed.parent)

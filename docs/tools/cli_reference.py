@@ -86,7 +86,8 @@ def _write_command(command: str) -> Iterator[str]:
 
 
 def _write_row(argument: Action) -> str:
-    value, text = value_of(argument), mark_code(help_of(argument))
+    value = value_of(argument)
+    text = mark_code(help_of(argument))
     if argument.option_strings and argument.nargs == "?":
         value = f"[{value}]"
     name = f"{', '.join(argument.option_strings)} {value}".strip()

@@ -35,7 +35,8 @@ def find_codes(root: Path) -> tuple[dict[str, str], dict[str, list[str]]]:
     codes: dict[str, str] = {}
     messages: dict[str, list[str]] = defaultdict(list)
     for file in sorted(file for source in _SOURCES for file in (root / source).rglob("*")):
-        name, found = str(file.relative_to(root)), []
+        name = str(file.relative_to(root))
+        found = []
         if file.suffix in (".go", ".js") and not file.stem.endswith("_test"):
             found = re.findall(f"[\"']({_CODE})[\"']", file.read_text())
         elif file.suffix == ".py":
@@ -98,7 +99,8 @@ def _name_the_release(pronoun: re.Match[str]) -> str:
 def collect_entries(root: Path) -> dict[str, list[str]]:
     """Return the paragraphs for each code. Exit with instructions if the codes and the entries differ."""
     codes, literal = find_codes(root)
-    entries, problems = {}, []
+    entries = {}
+    problems = []
     for code, file in sorted(codes.items()):
         written = _DATA["codes"].get(code, "").splitlines()
         entries[code] = written or _describe_rows(code) or list(dict.fromkeys(literal.get(code, ())))

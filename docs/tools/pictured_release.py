@@ -93,7 +93,8 @@ def read_screen(team: ProcessOrg, who: str, line: str) -> str:
     """Return what a command writes to a terminal of 80 columns, as HTML."""
     ours, theirs = os.openpty()
     team.environment = {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
-    process, written = team.spawn(who, line, stdout=theirs), b""
+    process = team.spawn(who, line, stdout=theirs)
+    written = b""
     os.close(theirs)
     # On Linux, reading a pseudo-terminal raises OSError after the other end is closed.
     with os.fdopen(ours, "rb", buffering=0) as terminal, suppress(OSError):
@@ -107,17 +108,16 @@ def read_screen(team: ProcessOrg, who: str, line: str) -> str:
 def take_pictures(team: ProcessOrg, browser: Browser, mail: MailReceiver, directory: Path) -> None:
     """Play three releases, and save a screenshot of each screen that the documentation shows."""
     dashboard = free_address()
-    phone, page = (
-        PhoneBrowser(browser, f"http://{dashboard}"),
-        browser.new_page(viewport={"width": 1100, "height": 600}),
-    )
+    phone = PhoneBrowser(browser, f"http://{dashboard}")
+    page = browser.new_page(viewport={"width": 1100, "height": 600})
     page.set_default_timeout(90_000)
     phone.context.set_default_timeout(90_000)
     create_organization(team, dashboard, phone, mail, directory)
     request_release(team, "2.3.1", "The first release.")
     for name in ("alice", "bob", "dan"):
         team.run(name, "approve widget@2.3.1 --yes")
-    reason, failed = "Faster start-up. All green, please be quick.", "tls: rejects an expired certificate"
+    reason = "Faster start-up. All green, please be quick."
+    failed = "tls: rejects an expired certificate"
     request_release(team, "2.4.0", reason, failed, postinstall="node scripts/setup.js")
 
     page.set_content(_TERMINAL % read_screen(team, "alice", "review widget@2.4.0"))

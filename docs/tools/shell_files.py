@@ -98,7 +98,8 @@ def _add_commands(parser: ArgumentParser, group: str) -> None:
     """Add a subparser for each command, which shtab needs. The program itself has no subparsers."""
     subparsers = parser.add_subparsers()
     for word, summary in words_after(group).items():
-        name, subparser = f"{group} {word}".strip(), subparsers.add_parser(word, help=summary)
+        name = f"{group} {word}".strip()
+        subparser = subparsers.add_parser(word, help=summary)
         if name in GROUPS:
             _add_commands(subparser, name)
             continue

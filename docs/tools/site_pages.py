@@ -140,7 +140,8 @@ def _rewrite_links(page: str, shown: dict[str, str]) -> str:
             return f"]({found[1].rstrip('/')}/README.md)"
         if not (ROOT / name).is_file():
             return found[0]  # MkDocs reports the broken link.
-        text, language = (ROOT / name).read_text(errors="replace"), Path(name).suffix[1:] or "text"
+        text = (ROOT / name).read_text(errors="replace")
+        language = Path(name).suffix[1:] or "text"
         shown[f"{name}.md"] = f"{_UNSEARCHED}# `{name}`\n\n`````{language}\n{text}\n`````\n"
         return f"]({found[1]}.md)"
 

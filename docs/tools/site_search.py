@@ -45,7 +45,8 @@ def open_site(directory: Path) -> Iterator[Page]:
 
 def search(page: Page, query: str) -> list[tuple[str, str]]:
     """Return the location of the best section, and the title, of each of the top five pages for a query."""
-    box, status = page.locator(".md-search__input"), page.locator(".md-search-result__meta")
+    box = page.locator(".md-search__input")
+    status = page.locator(".md-search-result__meta")
     for text, expected in (("", "Type to start"), (query, "matching")):
         box.fill(text)
         box.press("End")  # The theme searches when a key is released.

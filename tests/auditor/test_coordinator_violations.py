@@ -184,7 +184,8 @@ def test_each_kind_of_coordinator_rule_violation_is_reported_with_its_code(
 ) -> None:
     attack(org := auditable_org())
     answer = check(org)
-    assert (answer.exit, bool(re.match(r"✗ acme's log shows \d rule violation", answer.out))) == (3, True)
+    assert answer.exit == 3
+    assert bool(re.match(r"✗ acme's log shows \d rule violation", answer.out)) is True
     assert words in answer.text
     assert [row["code"] for row in ask(org, "violations")] == codes.split()
 
@@ -206,12 +207,14 @@ def test_a_flood_of_one_kind_of_violation_does_not_hide_another_kind() -> None:
         org.force("note", {"junk": number})
     park_veto(org)
     *flood, last = ask(org, "violations")
-    assert (len(flood), last["code"]) == (100, "parked")
+    assert len(flood) == 100
+    assert last["code"] == "parked"
     assert "more of this kind" in flood[-1]["message"]
 
 
 def act_at_random(org: InMemoryOrg, random: Random) -> None:
-    who, version = random.choice(["alice", "bob", "carol", "dan", "rita"]), random.choice("1234")
+    who = random.choice(["alice", "bob", "carol", "dan", "rita"])
+    version = random.choice("1234")
     asked = (
         random.choice([*org.state.open_ceremonies.values()]).request if org.state.open_ceremonies else None
     )
@@ -220,7 +223,8 @@ def act_at_random(org: InMemoryOrg, random: Random) -> None:
             notes = RequestNotes(deadline=org.now + DAY)
             action = random.choice(["release", "release", "break-glass", "hold", "revoke"])
             if asked and action == "break-glass":
-                notes, version = replace(notes, escalates=asked.digest), asked.version
+                notes = replace(notes, escalates=asked.digest)
+                version = asked.version
             org.submit_request(who, action, version, notes=notes.to_json())
         case 4 if asked:
             org.reject(asked, who)
@@ -243,7 +247,8 @@ def act_at_random(org: InMemoryOrg, random: Random) -> None:
 def test_random_activity_on_an_honest_coordinator_produces_no_violations(
     seed: int,
 ) -> None:
-    org, random = auditable_org(), Random(seed)
+    org = auditable_org()
+    random = Random(seed)
     for _ in range(200):
         with suppress(QuorumsealError):
             act_at_random(org, random)
@@ -280,7 +285,8 @@ def test_unreadable_content_makes_the_audit_incomplete_but_is_not_a_violation(
     org = auditable_org()
     story(org)
     answer = check(org)
-    assert (answer.exit != 0, ask(org, "violations")) == (True, [])
+    assert answer.exit != 0
+    assert ask(org, "violations") == []
     assert f"This version cannot read {content}, so the audit is incomplete" in answer.text
 
 
@@ -372,7 +378,8 @@ def test_the_cosignature_of_a_publisher_is_accepted_and_one_from_another_log_is_
 
 def test_a_request_that_stays_open_after_a_veto_of_its_version_is_a_violation() -> None:
     org = auditable_org()
-    vetoed, _ = org.submit_request(), org.submit_request("bob")
+    vetoed = org.submit_request()
+    _ = org.submit_request("bob")
     org.force("statement", rejection("carol", vetoed, org.now, ROLES).to_json(), vetoed)
     org.force("abort", {"ending": "rejected"}, vetoed)
     (violation,) = ask(org, "violations")

@@ -63,7 +63,8 @@ def test_a_modified_or_forged_log_export_is_refused_without_an_audit_result() ->
     for title, items in forgeries().items():
         write_transfer_file("log", items)
         answer = run(f"audit check {copy}")
-        assert (answer.exit, answer.out) == (3, ""), title
+        assert answer.exit == 3, title
+        assert answer.out == "", title
 
 
 @pytest.mark.slow
@@ -97,15 +98,19 @@ def test_an_audit_pack_contains_only_the_attachments_for_its_period() -> None:
     assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
     answer = run("audit check pack --trust trust.json --until 2024-01 --json").json
-    assert (answer["pack_differences"], answer["releases"]) == ([], 3)
+    assert answer["pack_differences"] == []
+    assert answer["releases"] == 3
     beyond = run("audit check pack --trust trust.json --until 2024-02 --json").json
-    assert (beyond["pack_differences"], beyond["counts"]["missing"], len(beyond["gaps"])) == ([], 0, 1)
+    assert beyond["pack_differences"] == []
+    assert beyond["counts"]["missing"] == 0
+    assert len(beyond["gaps"]) == 1
 
 
 @pytest.mark.slow
 def test_checking_an_audit_pack_verifies_each_approval_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {export_for_audit(released('1.0'))}")
-    verified, is_signed_by = Counter[bytes](), Envelope.is_signed_by
+    verified = Counter[bytes]()
+    is_signed_by = Envelope.is_signed_by
 
     def counting(envelope: Envelope, key: PublicKey) -> bool:
         verified[envelope.payload] += Approval.TYPE.encode() in envelope.payload
@@ -179,7 +184,8 @@ def test_a_tampered_audit_pack_fails_even_with_recomputed_checksums(
     )
     (pack / "SHA256SUMS").write_text("".join(sums))
     answer = run("audit check pack --trust trust.json")
-    assert (answer.exit, answer.out.startswith("✗ This pack was modified")) == (3, True)
+    assert answer.exit == 3
+    assert answer.out.startswith("✗ This pack was modified")
     assert "Do not use its files" in answer.text.partition("The audit ends at entry")[2]
     assert defect in answer.text
 
@@ -193,14 +199,17 @@ def test_conflicting_log_exports_yield_a_split_view_proof_that_a_third_party_can
 ) -> None:
     export_for_audit(released(*theirs.split()), "theirs")
     answer = check(released(*ours.split()), "--against theirs")
-    assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
+    assert answer.exit == 3
+    assert "has signed two histories" in answer.text
     assert "✓" not in answer.text
     shutil.rmtree("split-view-pack", ignore_errors=True)
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 7
     queried = run("audit query releases --log split-view-pack --trust trust.json")
-    assert (queried.exit, "more than one history" in queried.text) == (7, True)
+    assert queried.exit == 7
+    assert "more than one history" in queried.text
     packed = run("audit check split-view-pack --trust trust.json --json").json
-    assert (packed["pack_differences"], packed["counts"]["violations"]) == ([], 1)
+    assert packed["pack_differences"] == []
+    assert packed["counts"]["violations"] == 1
     assert (
         "has signed two histories" in check(released(), "--against split-view-pack/split-views.transfer").text
     )
@@ -216,7 +225,8 @@ def test_every_audit_command_exits_with_7_for_the_same_gaps(command: str, gap: s
     if not period:
         org.attachments.clear()
     answer = run(f"audit {command} {export_for_audit(org)} {period}")
-    assert (answer.exit, gap in answer.text) == (7, True)
+    assert answer.exit == 7
+    assert gap in answer.text
 
 
 def test_comparing_with_an_older_export_passes_and_a_newer_one_makes_the_audit_incomplete() -> None:
@@ -240,7 +250,8 @@ def test_a_bundle_from_a_conflicting_log_fails_the_audit_and_one_from_the_same_l
 
 
 def test_an_invalid_split_view_proof_is_not_reported_as_a_violation() -> None:
-    org, other = released("1.0"), released("2.0")
+    org = released("1.0")
+    other = released("2.0")
     framed = sign_checkpoint(other.state.checkpoint, secret("bob"))
     nodes = org.state.witness_state.tree.nodes
     for smaller in (framed, org.checkpoint()):
@@ -248,7 +259,8 @@ def test_an_invalid_split_view_proof_is_not_reported_as_a_violation() -> None:
             "proof", [SplitViewProof(smaller=smaller, larger=org.checkpoint(), frontier=nodes, leaves=())]
         )
         answer = check(org, "--against proof")
-        assert (answer.exit, "is not valid" in answer.text) == (7, True)
+        assert answer.exit == 7
+        assert "is not valid" in answer.text
 
 
 def test_a_status_file_that_omits_a_revocation_is_a_violation() -> None:

@@ -58,6 +58,7 @@ def test_a_ratified_emergency_counts_once_unless_its_approvers_accepted_other_wa
     org.cosign_checkpoint()
     found = check(org, "--json").json
     counts = {name: count for name, count in found["counts"].items() if count}
-    assert (found["releases"], counts) == (1, {"break-glass": 1, "waivers": 1, "warnings": expected})
+    assert found["releases"] == 1
+    assert counts == {"break-glass": 1, "waivers": 1, "warnings": expected}
     assert ": ratified on 9 Jan 2024; " in found["exceptions"]["break-glass"][0]["message"]
     assert len(ask(org, "waivers")) == 2

@@ -108,7 +108,8 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
     assert {name: count for name, count in report["counts"].items() if count} == dict.fromkeys(
         ("keys", "break-glass", "policies", "waivers"), 1
     )
-    assert (report["gaps"], len(report["changes"])) == ([], 5)
+    assert report["gaps"] == []
+    assert len(report["changes"]) == 5
     screen = people.run("alice", "audit check", exit_code=3)
     assert screen.out.startswith("! acme's log shows 4 exceptions")
     for text in (
@@ -121,7 +122,8 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
     assert "It is a backport." not in screen.text
     assert "alice: It is a backport." in people.run("alice", "audit query warnings").text
     table = people.run("alice", "audit query releases --csv").out
-    assert ("CHG-1" in table, "INC-7" in table) == (True, True)
+    assert "CHG-1" in table
+    assert "INC-7" in table
 
     people.org.attachments = people.link.attachments
     with showing(people.org, url="https://audit.acme.example", behind_sign_in=True) as pages:

@@ -13,7 +13,8 @@ def test_an_auditor_can_check_and_export_the_log_with_their_own_agent(team: Proc
     code = team.run("alice", "policy show --json").json["code"]
     team.run("olga", f"join {line} --code '{code}' --yes")
     checked = team.run("olga", "audit check --json").json
-    assert (checked["done"], checked["releases"]) == (True, 1)
+    assert checked["done"] is True
+    assert checked["releases"] == 1
 
     team.run("olga", "audit export pack")
     team.stop()

@@ -132,7 +132,8 @@ def test_warning_and_disagreement_queries_include_break_glass_releases() -> None
     org.cosign_checkpoint()
     for question in ("warnings", "disagreements"):
         [row] = ask(org, question)
-        assert (row["action"], "break-glass" in row["message"]) == ("break-glass", True)
+        assert row["action"] == "break-glass"
+        assert "break-glass" in row["message"]
 
 
 @pytest.mark.parametrize("question", ["warnings", "disagreements"])
@@ -140,14 +141,16 @@ def test_withheld_findings_make_the_result_uncertain_without_blaming_an_approver
     org = approved(("alice", SCRIPT), ("carol",))
     del org.attachments[org.decision_notes(SCRIPT)["findings"]]
     copy = run(f"audit query {question} --log {export_for_audit(org)} --json")
-    assert (copy.exit, copy.json["rows"]) == (7, [])
+    assert copy.exit == 7
+    assert copy.json["rows"] == []
     run(f"audit export pack --log {export_for_audit(org)}")
     answer = run(f"audit query {question} --log pack --trust trust.json")
     assert answer.out.startswith("? 1 ")
     assert "; 1 uncertain" in answer.text
     assert "The findings of alice are missing" in answer.text
     [row] = csv.DictReader(Path(f"pack/tables/{question}.csv").read_text().splitlines())
-    assert (row["findings_missing_from"], row["findings"]) == ("alice", "")
+    assert row["findings_missing_from"] == "alice"
+    assert row["findings"] == ""
 
 
 def test_an_accepted_warning_belongs_to_the_period_in_which_the_release_was_approved() -> None:

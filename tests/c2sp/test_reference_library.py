@@ -18,8 +18,10 @@ from tests.verifier_go.programs import run
 pytestmark = pytest.mark.slow
 
 CHECKPOINT: Final = Checkpoint("log.acme.example/1", 1_000_003, sha256(b"root").digest())
-ALICE, CAROL = "acme.example/alice", "acme.example/carol"
-HYBRID, CLASSICAL = "alice/hybrid/witness", "carol/witness"
+ALICE = "acme.example/alice"
+CAROL = "acme.example/carol"
+HYBRID = "alice/hybrid/witness"
+CLASSICAL = "carol/witness"
 NOTE: Final = (
     sign_checkpoint(CHECKPOINT, secret("log/hybrid")).decode()
     + cosign(CHECKPOINT, secret(HYBRID), ALICE, at=START)
@@ -57,7 +59,8 @@ def verify(program: Path, note: str, *keys: str) -> subprocess.CompletedProcess[
 def test_the_library_verifies_both_types_of_cosignature_and_ignores_the_key_line(program: Path) -> None:
     result = verify(program, NOTE, *WITNESS_KEYS.values())
     expected = [f"{'+'.join(key.split('+')[:2])} {int(START.timestamp())}" for key in WITNESS_KEYS.values()]
-    assert (result.stderr, result.stdout.splitlines()) == ("", expected)
+    assert result.stderr == ""
+    assert result.stdout.splitlines() == expected
 
 
 @pytest.mark.parametrize("key", WITNESS_KEYS.values(), ids=WITNESS_KEYS)

@@ -56,7 +56,8 @@ class Site:
     """The vendor's directory, from which the action downloads bundles."""
 
     def __init__(self, directory: Path, address: str) -> None:
-        self.directory, self.address = directory, address
+        self.directory = directory
+        self.address = address
         self.published = directory / "published"
 
     def put(self, case: Published) -> None:
@@ -121,7 +122,8 @@ def test_a_break_glass_release_passes_only_if_the_workflow_allows_it(site: Site,
     site.put(release("break-glass"))
     named = {"product": "widget", "published": f"{site.address}/published"}
     refused = machine.run_action(**named)
-    assert (refused.returncode, "break-glass" in refused.stdout) == (6, True)
+    assert refused.returncode == 6
+    assert "break-glass" in refused.stdout
     allowed = machine.run_action(allow_break_glass="true", **named)
     assert allowed.returncode == 0, allowed.stdout
     assert "emergency approval" in machine.read("summary")
@@ -172,13 +174,15 @@ def test_the_action_waits_for_a_bundle_and_then_verifies_it(
     publish_while_it_sleeps(site, machine.directory)
     (machine.directory / "dist" / "widget.tar.gz").write_bytes(artifact)
     ran = machine.run_action(product="widget", published=f"{site.address}/published", wait=wait)
-    assert (ran.returncode, len(machine.read("pauses"))) == (code, pauses), ran.stdout + ran.stderr
+    assert ran.returncode == code, ran.stdout + ran.stderr
+    assert len(machine.read("pauses")) == pauses, ran.stdout + ran.stderr
 
 
 def test_the_action_stops_waiting_for_a_bundle_after_its_timeout(site: Site, machine: FakeRunner) -> None:
     publish_while_it_sleeps(site, machine.directory)
     named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
-    assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (5, 8)
+    assert machine.run_action(wait="2", **named).returncode == 5
+    assert len(machine.read("pauses")) == 8
 
 
 def test_the_action_ignores_trust_files_in_the_workspace(site: Site, machine: FakeRunner) -> None:
@@ -210,7 +214,8 @@ def test_the_action_refuses_a_status_from_before_a_revocation(
     site: Site, machine: FakeRunner, max_age: timedelta, code: int
 ) -> None:
     org = InMemoryOrg(at=now() - 5 * DAY)
-    bundle, old_status = org.bundle(org.release()), org.status_file()
+    bundle = org.bundle(org.release())
+    old_status = org.status_file()
     org.release(action="revoke")
     site.put(Published(bundle, old_status, b""))
     trust = replace(org.trust, status_required=True, max_witnessed_age=max_age)
@@ -241,7 +246,8 @@ def test_the_action_refuses_a_demo_whatever_its_bundles_notes_say(site: Site, ma
     site.put(Published(write_file(bundle), org.status_file(), b""))
     (machine.action / "trust.json").write_bytes(demanding(org.trust))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
-    assert (ran.returncode, "widget 1.0 is a demo" in ran.stdout) == (REFUSED, True), ran.stdout
+    assert ran.returncode == REFUSED, ran.stdout
+    assert "widget 1.0 is a demo" in ran.stdout, ran.stdout
 
 
 def test_the_action_refuses_a_verifier_that_does_not_match_its_pinned_digest(
@@ -251,7 +257,8 @@ def test_the_action_refuses_a_verifier_that_does_not_match_its_pinned_digest(
     (program,) = machine.action.glob("quorumseal-verify-*")
     program.write_text("#!/bin/sh\n")
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
-    assert (ran.returncode, "does not match its digest in SHA256SUMS" in ran.stdout) == (2, True), ran.stdout
+    assert ran.returncode == 2, ran.stdout
+    assert "does not match its digest in SHA256SUMS" in ran.stdout, ran.stdout
 
 
 def test_the_action_needs_no_python(site: Site, machine: FakeRunner) -> None:

@@ -19,7 +19,8 @@ LABS += "--job github.com/acme/widget=456789 --account alice=1"
 
 def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_it(tmp_path: Path) -> None:
     with open_process_org(tmp_path) as team, issuing() as issuer:
-        address, runner = found_with_job(team, issuer), team.computer("runner")
+        address = found_with_job(team, issuer)
+        runner = team.computer("runner")
         line = f"request widget@1.0 {team.build('1.0')} --as-job {address}"
         impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
         assert impostor.code == "coordinator.other_certificate"

@@ -266,7 +266,8 @@ def test_other_files_replace_only_the_signers_own_request(team: EmergencyOrg, li
         assert team.refused(who, f"{line} {ARTIFACT}").code == "request.open_exists"
     assert team.refused("alice", f"{line} {ARTIFACT} --yes").code == "request.open_exists"
     text = team.run("alice", f"{line} {ARTIFACT}", "yes").text
-    assert ("This cancels your open request" in text, "warning" in text) == (True, False)
+    assert "This cancels your open request" in text
+    assert "warning" not in text
     assert team.summary()[:2] == ["release alice cancelled", "release alice open"]
 
 
@@ -299,7 +300,8 @@ def test_request_joins_an_open_request_and_approves_only_after_a_prompt_and_as_i
     assert (
         "ci for alice has already requested" in team.run("bob", f"request widget@1.0 {options}", *typed).text
     )
-    assert (len(team.ceremony_states()), team.signers()) == (1, signers)
+    assert len(team.ceremony_states()) == 1
+    assert team.signers() == signers
 
 
 def test_approve_without_a_release_signs_nothing_without_a_person(team: EmergencyOrg) -> None:
@@ -356,7 +358,8 @@ def test_the_loser_of_a_race_to_the_log_approves_the_winners_emergency(
 
 def test_the_screens_show_the_veto_window_of_whichever_emergency_has_its_quorum(team: EmergencyOrg) -> None:
     regular = team.push()
-    first, _ = team.escalate(regular), team.escalate(regular, "alice")
+    first = team.escalate(regular)
+    _ = team.escalate(regular, "alice")
     for name in "alice", "bob":
         team.run(name, f"{APPROVE} --yes --request {first.digest}")
     for line in "list", "show widget@1.0":

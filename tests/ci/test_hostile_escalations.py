@@ -44,7 +44,8 @@ def test_a_forged_job_request_is_not_taken_over_and_each_person_needs_their_own_
     team.build(GOOD)
     assert team.refused("alice", ESCALATE).code == "job.token"
     text = team.run("alice", f"{ESCALATE} {ARTIFACT}", "yes").text
-    assert ("You will sign only the emergency" in text, "that CI requested" in text) == (True, False)
+    assert "You will sign only the emergency" in text
+    assert "that CI requested" not in text
     (team.directory / ARTIFACT).unlink()
     assert team.refused("bob", APPROVE).code == "job.token"
     team.build(GOOD)
@@ -210,7 +211,8 @@ def test_a_decoy_that_is_canceled_at_the_last_moment_does_not_prevent_a_stop(
 
 def test_the_screen_shows_the_earliest_end_of_a_veto_window(team: EmergencyOrg) -> None:
     regular = team.push()
-    old, new = team.escalate(regular), team.escalate(regular, "alice")
+    old = team.escalate(regular)
+    new = team.escalate(regular, "alice")
     team.org.approve(new, "alice bob", ALL)
     team.org.wait(MINUTE / 2)
     due = team.org.record().request(new.digest).veto_deadline

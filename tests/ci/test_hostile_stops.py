@@ -102,7 +102,8 @@ def test_cancel_is_too_late_if_the_emergency_is_committed_just_before_it(team: E
     answer = team.run("alice", "cancel widget@1.0", "yes", exit_code=None)
     waited = team.run("alice", "wait --confirmed --timeout 0", exit_code=None)
     assert team.ceremony_states()[1].is_committed
-    assert (answer.exit, waited.exit) == (3, 3)
+    assert answer.exit == 3
+    assert waited.exit == 3
 
 
 def test_cancel_does_not_promise_to_stop_the_delivery_of_a_detached_emergency(team: EmergencyOrg) -> None:
@@ -158,7 +159,8 @@ def test_break_glass_does_not_call_an_aborted_request_a_regular_release(team: Em
 
     team.link.take = abort_afterward
     answer = team.run("alice", ESCALATE, "yes", exit_code=None)
-    assert (answer.exit, "No emergency was requested" in answer.text) == (3, True)
+    assert answer.exit == 3
+    assert "No emergency was requested" in answer.text
 
 
 def confirm_every_statement(team: EmergencyOrg) -> None:

@@ -85,7 +85,8 @@ def machine_approves(people: CliOrg) -> bool:
 def check_nobody_approves(people: CliOrg, why: str, *, exit_code: int = 3) -> None:
     line = f"approve widget@1.0 {DESPITE_ALL} --request {people.ceremony_states()[-1].request.digest}"
     answer = people.refused("alice", line, exit_code=exit_code)
-    assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
+    assert str(answer.code).startswith("job."), answer.text
+    assert why in answer.text, answer.text
     assert not machine_approves(people)
 
 
@@ -153,7 +154,8 @@ def test_a_review_credits_the_repositorys_host_only_with_the_tokens_of_its_own_i
     address: str,
     is_own: bool,
 ) -> None:
-    keys, listed = fetch_keys(issuer.address), FakeOidcIssuer(address, provider)
+    keys = fetch_keys(issuer.address)
+    listed = FakeOidcIssuer(address, provider)
     monkeypatch.setattr("quorumseal.interop.job_request_checks.fetch_keys", lambda _: keys)
     people.org.change(notes=replace(listed.settings("bob", "ci"), agents=SETTINGS.agents).to_json())
     log_job_request(people, listed)
@@ -226,7 +228,8 @@ def test_a_request_with_the_token_of_another_version_cannot_be_approved(
 def test_a_backdated_request_with_an_expired_token_cannot_be_approved(
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
-    token, then = mint_token(people, issuer), people.org.now
+    token = mint_token(people, issuer)
+    then = people.org.now
     people.org.now += HOUR
     log_job_request(people, issuer, {TOKEN_FILE: token}, signed_at=then)
     check_nobody_approves(people, "not valid at the time")
@@ -370,7 +373,8 @@ def test_approving_a_persons_request_does_not_contact_the_oidc_issuer(
 def test_a_new_request_never_takes_its_files_from_a_forged_job_request(
     people: CliOrg, issuer: FakeOidcIssuer, line: str, forgery: str
 ) -> None:
-    org, token = people.org, mint_token(people, issuer)
+    org = people.org
+    token = mint_token(people, issuer)
     worm = {"artifacts": (subject(ARTIFACT, b"worm"),)}
     changes: dict[str, Any] = worm if forgery in ("other files", "no job") else {}
     if forgery.endswith("emergency"):

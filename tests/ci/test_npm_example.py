@@ -65,7 +65,8 @@ def test_a_package_with_a_harmless_publish_config_is_published(tmp_path: Path, n
     with recording_server() as (registry, credentials):
         settings = {"registry": registry} if names_registry else {}
         code, errors = publish(tmp_path, tgz(manifest("package", access="public", **settings)), registry)
-    assert (code, "Bearer secret" in credentials) == (0, True), errors
+    assert code == 0, errors
+    assert "Bearer secret" in credentials, errors
 
 
 @pytest.mark.parametrize(
@@ -80,11 +81,14 @@ def test_a_package_cannot_send_npm_to_another_server(
         package = tgz(decoy, manifest(hidden_in or "package", **{setting: thief}))
         code, errors = publish(tmp_path, package, registry)
     assert stolen == []
-    assert (code, "Not published: publishConfig" in errors) == (1, True), errors
+    assert code == 1, errors
+    assert "Not published: publishConfig" in errors, errors
 
 
 def test_a_package_cannot_make_npm_publish_a_file_of_the_job(tmp_path: Path) -> None:
     package = tgz(manifest("package"), entry("package/.git/HEAD", f"ref: {tmp_path}/.npmrc"))
     with recording_server() as (registry, credentials):
         code, errors = publish(tmp_path, package, registry)
-    assert (code, credentials, "Git metadata" in errors) == (1, [], True), errors
+    assert code == 1, errors
+    assert credentials == [], errors
+    assert "Git metadata" in errors, errors

@@ -51,7 +51,8 @@ class JobEndpoint:
     """A coordinator that holds the key of the machine signer ci."""
 
     def __init__(self, grpc_org: GrpcOrg, issuer: FakeOidcIssuer) -> None:
-        self.org, self.issuer = grpc_org, issuer
+        self.org = grpc_org
+        self.issuer = issuer
         allowed = issuer.settings(machine="ci")
         settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
         grpc_org.adopt_first_policy(notes=settings.to_json())
@@ -64,10 +65,8 @@ class JobEndpoint:
     def send(self, token: bytes, release: str = "widget@1.0", **changed: Any) -> None:
         changed.setdefault("artifacts", [canonical_json(subject().to_json())])
         changed.setdefault("evidence", {"junit.xml": REPORT})
-        header, message = (
-            f"Job {release} {token.decode()}",
-            wire.RequestReleaseForJobRequest(**changed),
-        )
+        header = f"Job {release} {token.decode()}"
+        message = wire.RequestReleaseForJobRequest(**changed)
         start_for_job(self.org.address, certificate_fingerprint(TLS.certificate), header, message)
 
     def cases(self) -> list[CeremonyState]:
@@ -86,7 +85,8 @@ def test_a_job_request_is_made_on_behalf_of_the_tokens_user_with_the_token_as_ev
 ) -> None:
     endpoint.send(token := endpoint.mint())
     (ceremony_state,) = endpoint.cases()
-    assert (ceremony_state.request.signer, ceremony_state.request.on_behalf_of) == ("ci", "rita")
+    assert ceremony_state.request.signer == "ci"
+    assert ceremony_state.request.on_behalf_of == "rita"
     assert ceremony_state.request.artifacts == (subject(),)
     listed = require_readable(ceremony_state.notes).evidence
     found = endpoint.host.attachments([evidence.attachment for evidence in listed])
@@ -144,11 +144,9 @@ def test_an_expired_untrusted_or_mismatched_token_opens_no_request(
     endpoint: JobEndpoint, claims: dict[str, Any], sent: dict[str, Any], cause: str
 ) -> None:
     error = error_of(endpoint.send, endpoint.mint(**claims), **sent)
-    assert (error.code, error.facts, endpoint.org.state.open_ceremonies) == (
-        "job.token",
-        {"cause": cause},
-        {},
-    )
+    assert error.code == "job.token"
+    assert error.facts == {"cause": cause}
+    assert endpoint.org.state.open_ceremonies == {}
 
 
 def test_evidence_with_the_file_name_of_the_job_token_is_refused(endpoint: JobEndpoint) -> None:
@@ -175,7 +173,8 @@ def test_a_valid_token_is_not_delayed_like_an_unknown_caller(tmp_path: Path) -> 
 
 
 def test_a_forged_token_is_refused_before_the_request_body_is_read(endpoint: JobEndpoint) -> None:
-    forged, over = write_token(endpoint.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
+    forged = write_token(endpoint.issuer.claims(ASK.audience), rsa_key("other"))
+    over = threading.Event()
 
     def never() -> Iterator[bytes]:
         wait_for_event(over)
@@ -235,7 +234,9 @@ def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(en
         resumer.work()
         JobResumer(endpoint.host, secret("ci")).work()  # The coordinator has restarted.
     cases = endpoint.cases()
-    assert (cases[-1].ending, find_predecessors(cases[-1], cases), len(cases)) == (None, cases[:2], 3)
+    assert cases[-1].ending is None
+    assert find_predecessors(cases[-1], cases) == cases[:2]
+    assert len(cases) == 3
 
 
 def test_a_request_is_not_resumed_if_the_new_policy_refuses_its_token(endpoint: JobEndpoint) -> None:
@@ -267,7 +268,8 @@ def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(endpoint: JobE
     target = Target(name="widget-pypi", product="widget", files=("widget-{version}-*.whl",))
     settings = replace(require_readable(endpoint.org.state.settings), targets=(target,))
     change_policy(endpoint, notes=settings.to_json())
-    assert (error_of(endpoint.send, endpoint.mint()).code, endpoint.cases()) == ("request.target_files", [])
+    assert error_of(endpoint.send, endpoint.mint()).code == "request.target_files"
+    assert endpoint.cases() == []
 
 
 def ask_for_ticket(endpoint: JobEndpoint, token: bytes) -> wire.RequestReleaseForJobResponse:
@@ -279,7 +281,8 @@ def ask_for_ticket(endpoint: JobEndpoint, token: bytes) -> wire.RequestReleaseFo
 
 
 def test_a_token_that_is_in_the_log_gets_no_upload_ticket(endpoint: JobEndpoint) -> None:
-    first, second = endpoint.mint(jti="first"), endpoint.mint(jti="second")
+    first = endpoint.mint(jti="first")
+    second = endpoint.mint(jti="second")
     assert ask_for_ticket(endpoint, first).upload_token
     assert ask_for_ticket(endpoint, first) == wire.RequestReleaseForJobResponse()
     endpoint.org.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
@@ -311,11 +314,13 @@ def test_a_stolen_ticket_ends_after_an_hour_and_a_rerun_does_not_revive_it(
 
 
 def test_a_ticket_can_only_upload_the_files_of_its_own_request(endpoint: JobEndpoint) -> None:
-    grpc_org, issued = endpoint.org, ask_for_ticket(endpoint, endpoint.mint())
+    grpc_org = endpoint.org
+    issued = ask_for_ticket(endpoint, endpoint.mint())
     ticket = ((AUTH_HEADER, issued.upload_token),)
 
     def put(request: str, content: bytes, header: tuple[tuple[str, str]] = ticket) -> None:
-        digest, size = sha256(content).digest(), len(content)
+        digest = sha256(content).digest()
+        size = len(content)
         message = wire.PutArtifactRequest(
             request_digest=request, digest=f"sha256:{digest.hex()}", size=size, data=content
         )

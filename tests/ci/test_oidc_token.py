@@ -130,7 +130,8 @@ def test_the_order_of_files_does_not_change_the_audience() -> None:
 
 
 def test_a_token_that_the_issuer_did_not_sign_is_refused() -> None:
-    issuer, own = FakeOidcIssuer(), rsa_key("thief")
+    issuer = FakeOidcIssuer()
+    own = rsa_key("thief")
     claims = issuer.claims(ASK.audience, at=AT)
     head, body, signature = issuer.mint(ASK.audience, at=AT).split(b".")
     keyed = write_token(claims, own, alg="HS256").rpartition(b".")[0]
@@ -201,4 +202,5 @@ def test_fetching_issuer_keys_refuses_other_servers_redirects_and_invalid_respon
 ) -> None:
     with serving(lambda _: answer) as place, pytest.raises(UserFacingError) as refused:
         fetch_keys(f"http://{place}")
-    assert (refused.value.code, why in refused.value.reason) == ("job.issuer", True)
+    assert refused.value.code == "job.issuer"
+    assert why in refused.value.reason

@@ -49,7 +49,8 @@ def test_help_version_and_incomplete_command_lines_print_guidance_with_the_right
     tmp_path: Path, line: str, exit_code: int, message: str
 ) -> None:
     ran = run(tmp_path, *line.split())
-    assert (ran.exit, message in ran.text) == (exit_code, True)
+    assert ran.exit == exit_code
+    assert message in ran.text
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -57,9 +58,11 @@ def test_each_command_has_help_within_80_columns_and_reports_usage_errors_as_jso
     tmp_path: Path, name: str
 ) -> None:
     ran = run(tmp_path, *name.split(), "--help")
-    assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
+    assert ran.exit == 0
+    assert max(map(len, ran.out.splitlines())) < 80
     error = run(tmp_path, *name.split(), "--json", "--nonsense").json
-    assert (error[COMMANDS[name].success_field], error["code"]) == (False, "usage.arguments")
+    assert error[COMMANDS[name].success_field] is False
+    assert error["code"] == "usage.arguments"
 
 
 @pytest.mark.parametrize(
@@ -96,7 +99,8 @@ def test_an_unknown_name_is_an_error_that_suggests_the_right_one(
 )
 def test_a_similar_name_with_a_different_meaning_is_not_suggested(tmp_path: Path, line: str) -> None:
     ran = run(tmp_path, *line.split())
-    assert (ran.exit, "Did you mean" in ran.text) == (2, False)
+    assert ran.exit == 2
+    assert "Did you mean" not in ran.text
 
 
 def test_help_lists_every_command_once_under_its_heading(tmp_path: Path) -> None:
@@ -121,7 +125,8 @@ def test_options_are_accepted_in_any_position_and_a_double_dash_ends_them(tmp_pa
 def test_an_option_that_is_also_the_name_of_a_local_file_is_refused(tmp_path: Path, name: str) -> None:
     (tmp_path / name).touch()
     ran = run(tmp_path, "verify", name)
-    assert (ran.exit, "also the name of a file here" in ran.text) == (2, True)
+    assert ran.exit == 2
+    assert "also the name of a file here" in ran.text
 
 
 @pytest.mark.slow
@@ -129,7 +134,8 @@ def test_a_broken_pipe_exits_silently_with_a_failure_code(tmp_path: Path) -> Non
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "wb") as out, start(ConsumerDir(tmp_path), out) as process:
-        assert (process.communicate(timeout=MAX_WAIT_SECONDS)[1], process.returncode) == (b"", 2)
+        assert process.communicate(timeout=MAX_WAIT_SECONDS)[1] == b""
+        assert process.returncode == 2
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for lack of /dev/full")
@@ -137,7 +143,8 @@ def test_a_broken_pipe_exits_silently_with_a_failure_code(tmp_path: Path) -> Non
 def test_a_full_disk_prints_a_one_line_error_instead_of_a_traceback(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
         message = process.communicate(timeout=MAX_WAIT_SECONDS)[1].decode()
-    assert (message, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
+    assert message == "✗ The command could not finish: No space left on device.\n"
+    assert process.returncode == 2
 
 
 @pytest.mark.slow
@@ -150,7 +157,9 @@ def test_symbols_are_escaped_when_the_output_encoding_is_ascii(tmp_path: Path) -
 
 @pytest.mark.slow
 def test_slow_hashing_shows_a_progress_line_that_an_interrupt_clears(tmp_path: Path) -> None:
-    downloads, (terminal, program_end), shown = ConsumerDir(tmp_path), pty.openpty(), b""
+    downloads = ConsumerDir(tmp_path)
+    (terminal, program_end) = pty.openpty()
+    shown = b""
     os.truncate(tmp_path / "widget.tar.gz", 50 * 10**9)
     with start(downloads, program_end, program_end, TERM="xterm", NO_COLOR="1") as process:
         os.close(program_end)
@@ -160,4 +169,5 @@ def test_slow_hashing_shows_a_progress_line_that_an_interrupt_clears(tmp_path: P
         while b"Interrupted.\r\n" not in shown:
             shown += os.read(terminal, 999)
     os.close(terminal)
-    assert (process.returncode, shown.decode().rpartition("MB")[2]) == (130, "\r\x1b[K\r\n✗ Interrupted.\r\n")
+    assert process.returncode == 130
+    assert shown.decode().rpartition("MB")[2] == "\r\x1b[K\r\n✗ Interrupted.\r\n"

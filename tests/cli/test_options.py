@@ -25,7 +25,8 @@ def parsed_type(action: Action) -> Any:
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_the_annotations_of_a_command_match_its_parser(name: str) -> None:
-    command, parser = load_command(name), ArgumentParser(add_help=False)
+    command = load_command(name)
+    parser = ArgumentParser(add_help=False)
     command.add_arguments(parser)
     annotations = get_type_hints(command.Options)
     destinations = {action.dest for action in parser._actions} | {*parser._defaults, "json", "typed"}

@@ -27,7 +27,8 @@ def _verify_image(directory: Path, search_path: str) -> str:
     """Run ``verify --image`` in ``directory``, against a registry that asks for a login."""
     (directory / "config.json").write_text(json.dumps({"credsStore": "desktop"}))
     with small_registry() as registry:
-        registry.wants, registry.challenge = "Basic secret", "Basic realm=acme"
+        registry.wants = "Basic secret"
+        registry.challenge = "Basic realm=acme"
         arguments = ["verify", "--image", f"{registry.host}/widget:1.0", "--trust", str(TRUST_FILE)]
         result = subprocess.run(
             [sys.executable, "-P", "-m", "quorumseal", *arguments, "--offline"],

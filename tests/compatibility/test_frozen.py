@@ -86,7 +86,8 @@ def test_the_go_verifier_gives_the_expected_results_for_saved_consumer_fixtures(
     for version, exit_code, code in VERDICTS:
         words = [str(programs(tmp_path_factory).verifier), *words_for(frozen, version)]
         ended = subprocess.run(words, capture_output=True, check=False)
-        assert (ended.returncode, json.loads(ended.stdout).get("code")) == (exit_code, code)
+        assert ended.returncode == exit_code
+        assert json.loads(ended.stdout).get("code") == code
 
 
 @pytest.mark.slow

@@ -100,7 +100,8 @@ def test_an_unrelated_module_named_coordinator_is_reported_and_never_imported(
     words = [sys.executable, "-m", "quorumseal", "coordinator", "init", "acme"]
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
     ended = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert (ended.returncode, "Rename that module" in ended.stderr) == (2, True)
+    assert ended.returncode == 2
+    assert "Rename that module" in ended.stderr
 
 
 @pytest.mark.parametrize("has_crashed", [False, True])

@@ -54,7 +54,8 @@ def test_each_promised_error_exists_and_ends_with_its_exit_code() -> None:
 
 @pytest.mark.parametrize(("version", "row"), [("1.0", "`verify`"), ("1.1", "An error")])
 def test_json_has_the_promised_fields(version: str, row: str, capsys: pytest.CaptureFixture[str]) -> None:
-    file, at = FILES / f"widget-{version}.tar.gz", soon_after(FROZEN[-1]).isoformat()
+    file = FILES / f"widget-{version}.tar.gz"
+    at = soon_after(FROZEN[-1]).isoformat()
     main(["verify", str(file), "--trust", str(FILES / "trust.json"), "--at", at, "--json"])
     assert set(names_in_row(row)) | {"verified"} == set(json.loads(capsys.readouterr().out))
 
@@ -77,7 +78,8 @@ def test_the_compatibility_page_lists_every_stable_grpc_method() -> None:
 def test_the_python_verify_function_has_the_documented_parameters_result_and_errors() -> None:
     assert names_in_row("Parameters") == list(inspect.signature(quorumseal.verify).parameters)
     assert quorumseal.__all__ == ["QuorumsealError", "verify"]
-    trust, at = FILES / "trust.json", soon_after(FROZEN[-1])
+    trust = FILES / "trust.json"
+    at = soon_after(FROZEN[-1])
     verified = quorumseal.verify(FILES / "widget-1.0.tar.gz", trust=trust, at=at)
     assert [name for name in names_in_row("Attributes of the result") if not hasattr(verified, name)] == []
     with pytest.raises(quorumseal.QuorumsealError) as raised:

@@ -17,10 +17,14 @@ class FakeContext:
     """The parts of a ``ServiceContext`` that notifications and the dashboard use, for an ``InMemoryOrg``."""
 
     def __init__(self, org: InMemoryOrg) -> None:
-        self.org, self.is_serving = org, True
-        self.proposed, self.has_room, self.has_running_upload = list[Proposal](), True, False
+        self.org = org
+        self.is_serving = True
+        self.proposed = list[Proposal]()
+        self.has_room = True
+        self.has_running_upload = False
         self.stored_addresses = dict[str, str]()
-        self.values, self.problems = dict[str, bytes](), dict[str, str]()
+        self.values = dict[str, bytes]()
+        self.problems = dict[str, str]()
 
     def now(self) -> datetime:
         return self.org.now

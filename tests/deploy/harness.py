@@ -52,7 +52,8 @@ class Deployment:
     """The coordinator and the web server of the compose file, with loopback addresses instead of theirs."""
 
     def __init__(self, team: ProcessOrg) -> None:
-        self.team, self.dashboard = team, free_address()
+        self.team = team
+        self.dashboard = free_address()
         self.host = free_address().replace("127.0.0.1", "localhost")
         self.published = team.computer(OPERATOR) / "published"
         self.authority = team.computer("caddy") / "caddy/pki/authorities/local/root.crt"
@@ -89,7 +90,8 @@ class Deployment:
         }
         assert variables.keys() == SERVICES["caddy"]["environment"].keys()
         homes = dict.fromkeys(("HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(directory))
-        environment, log = {"PATH": os.environ["PATH"], **homes, **variables}, directory / "log"
+        environment = {"PATH": os.environ["PATH"], **homes, **variables}
+        log = directory / "log"
         replacements = {"/published": str(self.published), ":8080": self._file_server}
         serve_files = [replacements.get(word, word) for word in SERVICES["bundles"]["command"]]
         with (

@@ -29,7 +29,8 @@ class SystemdServer:
     """A server under ``systemd-nspawn``, on which nothing of Quorumseal is running or set up yet."""
 
     def __init__(self, lab: Lab, name: str) -> None:
-        self._lab, self._disk = lab, f"/lab/disk/{name}"
+        self._lab = lab
+        self._disk = f"/lab/disk/{name}"
         boot = _BOOT.format(disk=self._disk, name=name, checkout=CHECKOUT, offsite=OFFSITE)
         lab.daemon(name, f"unshare --mount bash -ec {shlex.quote(boot)}")
         self._init = lab.wait_for(

@@ -57,7 +57,8 @@ def shortened(rule: dict[str, Any]) -> dict[str, Any]:
     """Return the rule with a second of delay for each minute that it ships with."""
     if "for" not in rule:
         return rule
-    number, unit = int(rule["for"][:-1]), rule["for"][-1]
+    number = int(rule["for"][:-1])
+    unit = rule["for"][-1]
     return rule | {"for": f"{max(1, number * {'s': 1, 'm': 60}[unit] // 60)}s"}
 
 
@@ -66,7 +67,9 @@ class AlertHarness(ExitStack):
 
     def __init__(self, team: ProcessOrg, request: pytest.FixtureRequest) -> None:
         super().__init__()
-        self.team, self.request, self.targets = team, request, [free_address()]
+        self.team = team
+        self.request = request
+        self.targets = [free_address()]
         self.directory = DataDirectory(path=team.computer(OPERATOR) / "quorumseal-coordinator")
 
     def create(self, options: str = "") -> ProcessOrg:
@@ -288,8 +291,10 @@ def someone_requests_an_emergency_release(site: AlertHarness) -> Iterator[str]:
 def the_certificate_has_13_days_left(site: AlertHarness) -> Iterator[str]:
     site.create()
     site.watch()
-    file, now = site.settings.tls_certificate, datetime.now(UTC)
-    original, key = file.read_bytes(), load_pem_private_key(site.settings.tls_key.read_bytes(), None)
+    file = site.settings.tls_certificate
+    now = datetime.now(UTC)
+    original = file.read_bytes()
+    key = load_pem_private_key(site.settings.tls_key.read_bytes(), None)
     assert isinstance(key, ec.EllipticCurvePrivateKey)
     name = x509.load_pem_x509_certificate(original).subject
     expiring = x509.CertificateBuilder(name, name, key.public_key(), 1, now, now + timedelta(days=13))
@@ -369,7 +374,8 @@ def nobody_renews_the_policy_for_310_days(site: AlertHarness) -> Iterator[str]:
 @fires("LogRoom", "ArtifactRoom")
 def the_disk_is_nearly_full(site: AlertHarness) -> Iterator[str]:
     """The data directory is a tmpfs in a mount namespace. It shrinks, because filling it would need RAM."""
-    team, unshare = site.create(), ["unshare", "--map-root-user", "--mount"]
+    team = site.create()
+    unshare = ["unshare", "--map-root-user", "--mount"]
     if not shutil.which("unshare") or subprocess.run([*unshare, "true"], check=False).returncode:
         pytest.skip("a small disk, for lack of user namespaces")
     team.stop()
@@ -429,7 +435,8 @@ def test_every_shipped_alert_has_a_fault_that_fires_it() -> None:
 def test_a_fault_fires_exactly_its_alerts(fault: Fault, site: AlertHarness) -> None:
     steps = fault(site)
     diagnosis = next(steps)
-    names, firing = "|".join(FAULTS[fault]), 'count by (alertname) (ALERTS{alertstate="firing"%s})'
+    names = "|".join(FAULTS[fault])
+    firing = 'count by (alertname) (ALERTS{alertstate="firing"%s})'
     own = firing % f',alertname=~"{names}"'
     site.prometheus.wait_for(f"count({own}) == {len(FAULTS[fault])} and count({own}) == count({firing % ''})")
     doctor = site.team.run(OPERATOR, "doctor", exit_code=None).text
@@ -468,7 +475,8 @@ def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarn
     site.add_publisher()
     site.add_webhook(site.enter_context(http_server(Receiver)))
     # The interval limits the scrape timeout. This one keeps the default, which a busy computer needs.
-    publisher, prometheus = team.spawn("publisher", "agent run"), site.watch(rules=dict, interval="10s")
+    publisher = team.spawn("publisher", "agent run")
+    prometheus = site.watch(rules=dict, interval="10s")
     began = time.time()
 
     run_releases(team, range(15))
@@ -505,11 +513,9 @@ def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarn
         times = [at for at, _ in series["values"] if at > began]
         if times:
             assert series["metric"]["alertname"] in ("QuorumsealDown", "QuorumsealStandbyMissing")
-            assert (series["metric"]["alertstate"], stopped < times[0], times[-1] < started) == (
-                "pending",
-                True,
-                True,
-            )
+            assert series["metric"]["alertstate"] == "pending"
+            assert stopped < times[0]
+            assert times[-1] < started
 
     dashboard = json.loads((ROOT / "deploy/monitoring/grafana.json").read_text())
     queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]

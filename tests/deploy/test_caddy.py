@@ -38,14 +38,17 @@ def test_bundles_are_public_and_the_dashboard_needs_the_password(deployment: Dep
     with deployment.running_caddy():
         assert fetch(f"/bundles/{BUNDLE}").body == (deployment.published / BUNDLE).read_bytes()
         status = fetch("/bundles/status.json")
-        assert (status.status, status.headers["Cache-Control"]) == (200, "no-cache")
+        assert status.status == 200
+        assert status.headers["Cache-Control"] == "no-cache"
         for path in ("/bundles/", "/bundles/.unfinished.draft", "/bundles/%2eunfinished.draft"):
-            assert (fetch(path).status, fetch(path).body) == (404, b""), path
+            assert fetch(path).status == 404, path
+            assert fetch(path).body == b"", path
         for path in ("../quorumseal-coordinator/log.key", "..%2fquorumseal-coordinator%2flog.key"):
             assert fetch(f"/bundles/{path}").status in (401, 404), path
 
         for path in ("/releases", "/releases/widget/1.0", "/audit", "/static/dashboard.css"):
-            assert (fetch(path).status, fetch(path, password=PASSWORD).status) == (401, 200), path
+            assert fetch(path).status == 401, path
+            assert fetch(path, password=PASSWORD).status == 200, path
         assert fetch("/releases", password="wrong").status == 401
         # Caddy and the dashboard must not disagree about whether a path belongs to the phone routes.
         for path in ("/phone/../releases", "/phone/..%2freleases", "/releases/widget/..%2f..%2fphone%2fx"):
@@ -76,7 +79,8 @@ def test_wrong_logins_never_reach_a_slow_hash(team: ProcessOrg) -> None:
         responses = [deployment.fetch("/", headers=sent) for sent in (*map(basic, logins), two_headers, {})]
         assert cpu_ticks() - before < 40, "Caddy's default hash takes about 100 ticks for each login"
     for response in responses:
-        assert (response.status, response.headers["WWW-Authenticate"]) == (401, 'Basic realm="restricted"')
+        assert response.status == 401
+        assert response.headers["WWW-Authenticate"] == 'Basic realm="restricted"'
 
 
 def test_a_short_password_is_refused_even_if_it_is_correct(team: ProcessOrg) -> None:
@@ -86,7 +90,8 @@ def test_a_short_password_is_refused_even_if_it_is_correct(team: ProcessOrg) -> 
 
 
 def test_a_new_trust_file_learns_of_a_revocation_by_default(deployment: Deployment) -> None:
-    team, consumer = deployment.team, deployment.team.computer("consumer")
+    team = deployment.team
+    consumer = deployment.team.computer("consumer")
     team.run("bob", f"policy show --trust {consumer}/trust.json")
     team.copy_to("consumer", deployment.published / BUNDLE)
     with deployment.running_caddy():
@@ -97,6 +102,7 @@ def test_a_new_trust_file_learns_of_a_revocation_by_default(deployment: Deployme
 
     Path(consumer, "trust.status.json").unlink()
     outage = team.verify("1.0")
-    assert (outage.exit, outage.code) == (7, "status.missing")
+    assert outage.exit == 7
+    assert outage.code == "status.missing"
     assert "add --offline. You might then accept a release that acme has revoked." in outage.text
     assert team.verify("1.0", "--offline").exit == 0

@@ -14,7 +14,9 @@ from tests.docs.guide import DOCS
 
 pytestmark = [pytest.mark.deep("compose"), pytest.mark.timeout(1800)]
 
-DEPLOY, BACKUP, OPERATIONS = "how-to/deploy.md", "how-to/backup.md", "how-to/operations.md"
+DEPLOY = "how-to/deploy.md"
+BACKUP = "how-to/backup.md"
+OPERATIONS = "how-to/operations.md"
 DATA = "/var/lib/docker/volumes/quorumseal_state/_data/coordinator"
 LATER_VERSION = "1.99.0"
 TMP_BYTES = 64 << 20
@@ -42,7 +44,8 @@ class Server:
     """The operator's view of the server on which Compose runs."""
 
     def __init__(self, lab: Lab) -> None:
-        self.lab, self.signers = lab, Signers(lab)
+        self.lab = lab
+        self.signers = Signers(lab)
         self.password = ""
 
     def run(self, script: str, *, exit_code: int = 0) -> str:
@@ -123,10 +126,8 @@ def check_that_the_dashboard_needs_its_password(server: Server) -> None:
     assert "widget" in server.download("/releases", f"--fail --user team:{server.password}")
     assert server.download("/releases", "--write-out '%{http_code}'").strip() == "401"
     # Every user of the server can connect to a container's ports, so none of them may serve the dashboard.
-    process, address = (
-        server.inspect("State.Pid"),
-        server.inspect("NetworkSettings.Networks.quorumseal_default.IPAddress"),
-    )
+    process = server.inspect("State.Pid")
+    address = server.inspect("NetworkSettings.Networks.quorumseal_default.IPAddress")
     sockets = server.run(f"nsenter --target {process} --net ss --tcp --listening --numeric")
     assert set(re.findall(r"(?:0\.0\.0\.0|\*|\[::\]):(\d+)", sockets)) == {"7443", "7444"}
     request = f"runuser -u nobody -- curl --silent --header 'Host: {HOST}'"

@@ -73,7 +73,8 @@ def test_the_settings_reader_accepts_the_rendered_settings(tmp_path: Path) -> No
     manifests = render("extraTables=[artifacts]\nkeep_days = 7", "keys.logKeys={log.key,new.key}")
     (tmp_path / "coordinator.toml").write_text(settings_of(manifests))
     settings = read_settings(DataDirectory(path=tmp_path))
-    assert (settings.log_key, settings.artifacts.keep_days) == (("log.key", "new.key"), 7)
+    assert settings.log_key == ("log.key", "new.key")
+    assert settings.artifacts.keep_days == 7
     ports = {
         port["name"]: port["containerPort"]
         for port in pod_of(manifests, "coordinator")["containers"][0]["ports"]
@@ -87,7 +88,8 @@ def test_the_settings_reader_accepts_the_rendered_settings(tmp_path: Path) -> No
 
 def test_an_upgrade_first_checks_the_new_settings_in_a_pod_like_the_coordinators() -> None:
     manifests = render("extraTables=[artifacts]\nkeep_days = 7")
-    check, settings = manifests["Pod/acme-check"], manifests["ConfigMap/acme-check"]
+    check = manifests["Pod/acme-check"]
+    settings = manifests["ConfigMap/acme-check"]
     assert {hook["metadata"]["annotations"]["helm.sh/hook"] for hook in (check, settings)} == {"pre-upgrade"}
     assert settings["data"]["coordinator.toml"] == settings_of(manifests)
     assert {"name": "settings", "configMap": {"name": "acme-check"}} in check["spec"]["volumes"]
@@ -124,14 +126,16 @@ def test_two_coordinators_start_from_the_charts_files_and_only_the_active_one_is
     plan = "acme --product widget --signer alice=engineering --signer bob=security"
     team.run(OPERATOR, f"coordinator init {plan} --address {team.address} --database {postgresql_url}")
     buckets = f"s3.endpoint={storage.endpoint},s3.artifacts=private/acme,s3.published=public/acme"
-    manifests, mounts = render(f"database.url={postgresql_url}", buckets), tmp_path / "mounts"
+    manifests = render(f"database.url={postgresql_url}", buckets)
+    mounts = tmp_path / "mounts"
     team.environment.update(CREDENTIALS)
     (mounts / "settings").mkdir(parents=True)
     secret = team.computer(OPERATOR) / "quorumseal-coordinator"
     shutil.copytree(secret, mounts / "keys", ignore=shutil.ignore_patterns("published", "artifacts"))
     for file in (mounts / "keys").iterdir():
         file.chmod(0o440)
-    pod, probes = pod_of(manifests, "coordinator"), {"first": free_address(), "second": free_address()}
+    pod = pod_of(manifests, "coordinator")
+    probes = {"first": free_address(), "second": free_address()}
     command = [word.replace("/etc/quorumseal", str(mounts)) for word in pod["initContainers"][0]["command"]]
     for name, probe in probes.items():
         text = settings_of(manifests).replace('log_format = "json"', "")
@@ -169,7 +173,8 @@ def test_the_web_server_forwards_only_downloads_of_published_files(tmp_path: Pat
         return False
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Bucket) as bucket:
-        web, host = free_address(), f"127.0.0.1:{bucket.server_port}"
+        web = free_address()
+        host = f"127.0.0.1:{bucket.server_port}"
         text = render(f"web.bucketUrl=http://{host}/public/acme/")["ConfigMap/acme-web"]["data"]["Caddyfile"]
         (tmp_path / "Caddyfile").write_text(text.replace(":8080 {", f":{port_of(web)} {{\nbind 127.0.0.1"))
         Thread(target=bucket.serve_forever, daemon=True).start()
@@ -178,7 +183,8 @@ def test_the_web_server_forwards_only_downloads_of_published_files(tmp_path: Pat
             try:
                 eventually(lambda: caddy.poll() is not None or is_listening())
                 response = request(web, "/bundles/status.json?versionId=1")
-                assert (response.status, response.headers.get_all("Cache-Control")) == (200, ["no-cache"])
+                assert response.status == 200
+                assert response.headers.get_all("Cache-Control") == ["no-cache"]
                 assert request(web, "/bundles/widget@1.0+2.quorumseal.json").status == 200
                 assert request(web, "/bundles/missing.json").status == 404
                 assert request(web, "/bundles/status.json", "PUT").status == 404

@@ -100,10 +100,8 @@ def release_and_verify(acme: HelmRelease, version: str) -> None:
 
 def verify(acme: HelmRelease, version: str) -> None:
     """Verify the file that the publisher delivered, with the bundle and status file from the Ingress."""
-    file, bundle = (
-        f"/srv/downloads/widget/{version}/widget-{version}.txt",
-        f"widget@{version}.quorumseal.json",
-    )
+    file = f"/srv/downloads/widget/{version}/widget-{version}.txt"
+    bundle = f"widget@{version}.quorumseal.json"
     output = acme.wait_for(f"""
         cd {TEAM}
         curl --fail --silent --show-error --fail-early -O {BUNDLES}/{bundle} -O {BUNDLES}/status.json
@@ -116,7 +114,8 @@ def check_typos_are_refused(acme: HelmRelease) -> None:
     def find_processes() -> set[str]:
         return {pod["status"]["containerStatuses"][0]["containerID"] for pod in acme.wait_for_pods()}
 
-    values, before = acme.values.read_text(), find_processes()
+    values = acme.values.read_text()
+    before = find_processes()
     typos = {
         "coordinator.toml": f"{values}extraTables: '[artifacts'\n",
         "job.kye": f"{values}extraTables: |\n  [ci]\n  job_key = 'job.kye'\n",
@@ -252,7 +251,8 @@ class SteadyLoad:
     """Requests and approves one release after another, and abandons a release if a command fails."""
 
     def __init__(self, signers: Signers) -> None:
-        self._signers, self.stop = signers, threading.Event()
+        self._signers = signers
+        self.stop = threading.Event()
         self.acknowledged: list[Acknowledgment] = []
         self.failures = 0
 

@@ -87,7 +87,9 @@ class Quarter:
     """The things that acme's people, CI job, and customer do again and again."""
 
     def __init__(self, acme: TutorialOrg) -> None:
-        self.acme, self.team, self._first_monday = acme, acme.team, read_clock(acme.team)
+        self.acme = acme
+        self.team = acme.team
+        self._first_monday = read_clock(acme.team)
         self.typed: list[tuple[str, str]] = []
         """Each person and command, since the last push."""
 
@@ -108,7 +110,8 @@ class Quarter:
         """Push a version's tag, and return the log of the CI job."""
         self.typed.clear()
         job = self.acme.run_workflow(version, ACCOUNTS[person], sha=commit_of(version))
-        assert (job.exit, "--request" in job.text) == (exit_code, False), job.text
+        assert job.exit == exit_code, job.text
+        assert "--request" not in job.text, job.text
         return job
 
     def approve(self, version: str, line: str, *people: str) -> None:
@@ -137,7 +140,8 @@ class Quarter:
     def pip_install(self) -> str:
         """Run ``pip install widget`` for a new user, and return the version that Python then imports."""
         shutil.rmtree(self.team.computer("user"))
-        home, simple = self.team.computer("user"), f"{self.acme.index.url}/simple"
+        home = self.team.computer("user")
+        simple = f"{self.acme.index.url}/simple"
         installed = run_program(home, "pip", "install", "--target", ".", "--index-url", simple, "widget")
         assert installed.exit == 0, installed.text
         return run_program(home, sys.executable, "-c", "import widget; print(widget.VERSION)").text

@@ -72,7 +72,8 @@ def test_the_rebuild_script_leaves_a_complete_build_of_the_tag_or_nothing(
     tmp_path: Path, last_line: str, left: list[str]
 ) -> None:
     release = f'#!/bin/sh\nmkdir "$2" && echo "$1" >"$2/built-from" && {last_line}\n'
-    source, builds = write(tmp_path / "source", {"scripts/release": release}), tmp_path / "builds"
+    source = write(tmp_path / "source", {"scripts/release": release})
+    builds = tmp_path / "builds"
     (source / "scripts/release").chmod(0o755)
     builds.mkdir()
     for line in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
@@ -81,14 +82,13 @@ def test_the_rebuild_script_leaves_a_complete_build_of_the_tag_or_nothing(
     assert subprocess.run(command, umask=0o077, check=False).returncode == (0 if left else 1)
     assert [directory.name for directory in builds.iterdir()] == left
     for file in builds.glob("*/built-from"):
-        assert (file.read_text(), file.stat().st_mode & 0o777) == ("refs/tags/v1.0\n", 0o644)
+        assert file.read_text() == "refs/tags/v1.0\n"
+        assert file.stat().st_mode & 0o777 == 0o644
 
 
 def test_an_archive_does_not_depend_on_order_time_or_umask(tmp_path: Path) -> None:
-    one, other = (
-        write(tmp_path / "one", {"a": "1", "b/c": "2"}),
-        write(tmp_path / "other", {"b/c": "2", "a": "1"}),
-    )
+    one = write(tmp_path / "one", {"a": "1", "b/c": "2"})
+    other = write(tmp_path / "other", {"b/c": "2", "a": "1"})
     (other / "a").chmod(0o600)
     os.utime(other / "b", (9, 9))
     for directory in (one, other):
@@ -108,7 +108,8 @@ def test_a_base_image_that_is_not_pinned_by_digest_is_refused(monkeypatch: pytes
 def test_the_sbom_lists_the_packages_in_the_image(tmp_path: Path) -> None:
     name = "opt/quorumseal/lib/python3.13/site-packages/Py_NaCl-1.6.dist-info/METADATA"
     layer = write(tmp_path / "layer", {name: "Name: Py_NaCl\nVersion: 1.6\n"})
-    index, manifest = {"manifests": [{"digest": "sha256:aa"}]}, {"layers": [{"digest": "sha256:bb"}]}
+    index = {"manifests": [{"digest": "sha256:aa"}]}
+    manifest = {"layers": [{"digest": "sha256:bb"}]}
     write(tmp_path, {"index.json": json.dumps(index), "blobs/sha256/aa": json.dumps(manifest)})
     pack(layer, tmp_path / "blobs/sha256/bb", 0)
     listed = json.loads(write_components("1.0", "0" * 40, {"image.tar": [*list_python_packages(tmp_path)]}))

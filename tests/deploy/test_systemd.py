@@ -48,8 +48,10 @@ class Deployment:
     """An organization that was installed by following the deployment guide."""
 
     def __init__(self, lab: Lab) -> None:
-        self.lab, self.signers = lab, Signers(lab)
-        self.server, self.agents = SystemdServer(lab, "coordinator"), SystemdServer(lab, "agents")
+        self.lab = lab
+        self.signers = Signers(lab)
+        self.server = SystemdServer(lab, "coordinator")
+        self.agents = SystemdServer(lab, "agents")
         installation = block(DEPLOY, "python3 -m venv")
         self.server.run(installation)
         self.agents.run("\n".join(installation.splitlines()[:3]).replace("coordinator.txt", "programs.txt"))
@@ -266,7 +268,8 @@ def test_holders_under_the_agent_unit_create_a_threshold_key_and_sign(acme: Depl
     def on_holder(name: str, line: str) -> str:
         return f"{block(THRESHOLD, 'quorumseal()')}{line}".replace("sec-1", name).strip()
 
-    holders, create = ("eng-1", "sec-1", "rel-1"), command(THRESHOLD, "quorumseal release-key create")
+    holders = ("eng-1", "sec-1", "rel-1")
+    create = command(THRESHOLD, "quorumseal release-key create")
     join, *start = block(THRESHOLD, "quorumseal join").splitlines()
     for name in holders:
         acme.add_machine(name, "holders", on_holder(name, join))

@@ -29,7 +29,8 @@ def test_a_tag_and_three_approvals_put_a_package_on_the_index(team: ProcessOrg) 
                 team.run(name, f"approve widget@{version} --yes")
             acme.wait_for_upload(version)
 
-        consumer, simple = team.computer("consumer"), f"{acme.index.url}/simple"
+        consumer = team.computer("consumer")
+        simple = f"{acme.index.url}/simple"
         installed = run_program(consumer, "pip", "download", "--index-url", simple, "widget")
         assert installed.exit == 0, installed.text
     team.run("alice", f"policy show --trust {consumer}/trust.json")

@@ -62,7 +62,8 @@ def respell(data: bytes, ways: Sequence[_Respelling], chance: Random) -> bytes:
 
 def damage(data: bytes, chance: Random) -> bytes:
     at = chance.randrange(len(data) or 1)
-    before, after = data[:at], data[at + 1 :]
+    before = data[:at]
+    after = data[at + 1 :]
     return chance.choice(
         (
             before + bytes(byte ^ 1 << chance.randrange(8) for byte in data[at : at + 1]) + after,

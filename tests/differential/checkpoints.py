@@ -24,14 +24,17 @@ def prove_last(
 
     ``cosigned`` lists each witness's label and the time of its cosignature.
     """
-    index, origin, proofs = len(leaves) - 1, POLICY.log.origin, []
+    index = len(leaves) - 1
+    origin = POLICY.log.origin
+    proofs = []
     for later, cosigners in enumerate(meddle("cosigners", [cosigned])):
         tree = leaves + [bytes(32)] * later
         text = meddle("checkpoint", f"{origin}\n{len(tree)}\n{encode_base64(_root(tree))}\n".encode())
         note = text + b"\n" + _write(Line(origin, b"\x01", pen_of("log").bare, pen_of("log").sign(text)))
         for laptop, when in cosigners:
             seconds = meddle("seconds", int(datetime.fromisoformat(when).timestamp()) % 2**64)
-            message, pen = b"cosignature/v1\ntime %d\n%b" % (seconds, text), pen_of(f"{laptop}/witness")
+            message = b"cosignature/v1\ntime %d\n%b" % (seconds, text)
+            pen = pen_of(f"{laptop}/witness")
             name = witness_name(laptop)
             lines = [Line(name, ED25519_LINE, pen.bare, seconds.to_bytes(8) + pen.sign(message))]
             if pen.second is not None:
@@ -47,7 +50,8 @@ def prove_last(
 def _second_lines(name: str, key: SecondKey, seconds: int, tree: list[bytes], meddle: Meddler) -> list[Line]:
     """Return a hybrid witness's ML-DSA lines, of which there is normally one, and its key line."""
     witness, origin = (bytes([len(text)]) + text.encode() for text in (name, POLICY.log.origin))
-    subtree, lines = bytes(8) + len(tree).to_bytes(8) + _root(tree), []
+    subtree = bytes(8) + len(tree).to_bytes(8) + _root(tree)
+    lines = []
     for stated in meddle("mldsa-seconds", [seconds]):
         time = (stated % 2**64).to_bytes(8)
         message = meddle("mldsa-message", b"subtree/v1\n\0" + witness + time + origin + subtree)

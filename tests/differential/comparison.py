@@ -81,7 +81,8 @@ def describe(judgements: list[VerifierResults]) -> str:
     unlike = [results for results in judgements if results.python != results.go]
     kinds: dict[str, list[int]] = {}
     for disagreement in unlike:
-        python, go = verdict_of(disagreement.python), verdict_of(disagreement.go)
+        python = verdict_of(disagreement.python)
+        go = verdict_of(disagreement.go)
         kind = f"{python or 'verified'} in Python, {go or 'verified'} in Go"
         kinds.setdefault(kind, []).append(disagreement.seed)
     hybrid = sum(results.is_hybrid for results in judgements)

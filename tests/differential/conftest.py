@@ -13,7 +13,8 @@ from tests.verifier_go.programs import programs
 def judge_in_go(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[Json], Json]]:
     """Yield a function that verifies a case with the Go verifier, using one process for all cases."""
     thrifty = {"GOMAXPROCS": "1", "GOGC": "1000"}
-    judge, pipe = programs(tmp_path_factory).judge, subprocess.PIPE
+    judge = programs(tmp_path_factory).judge
+    pipe = subprocess.PIPE
     with subprocess.Popen([judge], stdin=pipe, stdout=pipe, text=True, bufsize=1, env=thrifty) as process:
 
         def ask(case: Json) -> Json:

@@ -34,7 +34,8 @@ class Forger:
     """Builds a story's documents as plain JSON, because the kernel's classes reject malformed values."""
 
     def __init__(self, meddle: Meddler) -> None:
-        self._meddle, self._now = meddle, START
+        self._meddle = meddle
+        self._now = START
         self._odd_pens: dict[str, MalformedSigner] = meddle("keys", {}) | meddle("unknown-key", {})
         """By the labels of the keys that they replace."""
         self._second_keys: dict[str, SecondKey] = {}
@@ -166,7 +167,8 @@ class Forger:
         self._adopt_policy()
 
     def _pen_of(self, label: str) -> MalformedSigner:
-        pen, second = self._odd_pens.get(label) or honest_pen(label), self._second_keys.get(label)
+        pen = self._odd_pens.get(label) or honest_pen(label)
+        second = self._second_keys.get(label)
         if second is None:
             return pen
         listed = pen.listed | {"mldsa44": second.listed} if second.listed else pen.listed
@@ -181,7 +183,8 @@ class Forger:
     def _ceremony(self, by: str, approvers: str, **changes: Any) -> list[Json]:
         """Log a request and its decisions. A minus sign before a label makes the decision a rejection."""
         by, *deciders = self._meddle("cast", [by, *approvers.split()])
-        at, expires = format_timestamp(self._now), format_timestamp(self._now + 7 * DAY)
+        at = format_timestamp(self._now)
+        expires = format_timestamp(self._now + 7 * DAY)
         usual = {**_REQUEST, "signer": owner(by), "signed_at": at, "expires": expires}
         asked = self._meddle("request", {**usual, "policy": self._lineage[-1], **changes})
         envelope, digest = self._sign("request", asked, [by])

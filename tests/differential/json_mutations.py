@@ -124,7 +124,8 @@ def change_wildly(document: Any, kin: FieldValuePool, chance: Random) -> Any:
 
 
 def change_text(text: str, chance: Random) -> str:
-    at, odd = chance.choice((0, len(text), chance.randint(0, len(text)))), chance.choice(_CHARACTERS)
+    at = chance.choice((0, len(text), chance.randint(0, len(text))))
+    odd = chance.choice(_CHARACTERS)
     length = chance.choice((64, 128, 256, 512, 2048)) + chance.randint(0, 1)
     return chance.choice(
         (

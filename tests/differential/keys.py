@@ -23,7 +23,8 @@ from tests.harness.authenticators import PAGE
 from tests.harness.keys import key, secret
 
 _T = TypeVar("_T")
-_P, _L = 2**255 - 19, 2**252 + 27742317777372353535851937790883648493
+_P = 2**255 - 19
+_L = 2**252 + 27742317777372353535851937790883648493
 _N: Final = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 _ORDER_8: Final = 0x7A03AC9277FDC74EC6CC392CFA53202A0F67100D760B3CBA4FD84D3D706A17C7
 _NEUTRAL, *_TORSION = (y.to_bytes(32, "little") for y in (1, _P - 1, 0, _ORDER_8, _P - _ORDER_8))
@@ -90,7 +91,9 @@ class _OddKey:
     """A key with exactly one unusual property, so that no other defect can mask that property."""
 
     def __init__(self, scheme: str, chance: Random) -> None:
-        self._scheme, self._chance, self._aspect = scheme, chance, chance.choice(_ASPECTS[scheme].split())
+        self._scheme = scheme
+        self._chance = chance
+        self._aspect = chance.choice(_ASPECTS[scheme].split())
         self._is_edwards = scheme.endswith("ed25519")
         self._honest = secret("odd" if self._is_edwards else "odd/p256")
         if self._is_edwards:
@@ -101,8 +104,10 @@ class _OddKey:
             self._scalar, self.point = self._pick("point", (scalar, point), *mixed, *mixed, *small)
         else:
             point = self._honest.public.raw
-            parity, off_curve = point[-1] & 1, point[:-1] + bytes([point[-1] ^ 1])
-            compressed, hybrid = bytes([2 + parity]) + point[1:33], bytes([6 + parity]) + point[1:]
+            parity = point[-1] & 1
+            off_curve = point[:-1] + bytes([point[-1] ^ 1])
+            compressed = bytes([2 + parity]) + point[1:33]
+            hybrid = bytes([6 + parity]) + point[1:]
             self.point = self._pick("point", point, off_curve, compressed, hybrid, b"\4" + bytes(64), b"\0")
         if scheme == _PASSKEY:
             self._application = self._pick("application", PAGE, *_PAGES)
@@ -175,7 +180,9 @@ class _OddKey:
             map(ssh_string, (b"quorumseal", b"", b"sha512", sha512(message).digest()))
         )
         head = bytes([self._pick("flags", 5, *range(256))]) + self._chance.randbytes(4)
-        application, extensions, rest = self._application.encode(), b"", b""
+        application = self._application.encode()
+        extensions = b""
+        rest = b""
         if self._scheme == _PASSKEY:
             extensions = self._pick("flags", b"", b"", b"\xa0")
             challenge = urlsafe_b64encode(data).rstrip(b"=")

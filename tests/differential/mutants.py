@@ -130,7 +130,9 @@ class _Meddler:
     """Mutates the selected occurrence of a place while the forger builds the documents."""
 
     def __init__(self, turns: dict[str, int], kin: FieldValuePool, chance: Random) -> None:
-        self._turns, self._kin, self._chance = turns, kin, chance
+        self._turns = turns
+        self._kin = kin
+        self._chance = chance
         self._seen = Counter[str]()
         self.has_changed = False
 
@@ -164,7 +166,8 @@ def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
         case "signers":
             return _insert(part[chance.randint(0, 1) :], [chance.choice(_SIGNERS + _OTHER_KEYS)], chance)
         case "cosigners":
-            laptops, times = ("alice", "bob", "carol", "mallory"), (part[0][0][1], kin.near_a_limit(chance))
+            laptops = ("alice", "bob", "carol", "mallory")
+            times = (part[0][0][1], kin.near_a_limit(chance))
             lines = [(laptop, chance.choice(times)) for laptop in chance.sample(laptops * 2, 6)]
             return [[*dict.fromkeys(lines[start::3])] for start in range(chance.randint(1, 3))]
         case "seconds":
@@ -222,7 +225,8 @@ def _ask_otherwise(question: Json, chance: Random) -> Json:
 
 
 def _any_file(index: int, in_directory: bool, chance: Random) -> Json:
-    name, mark = ARTIFACTS[index].name, chance.choice(_MARKS)
+    name = ARTIFACTS[index].name
+    mark = chance.choice(_MARKS)
     others = (
         name + mark,
         name.replace(".", f"{mark}.", 1),

@@ -14,7 +14,9 @@ from tests.differential.json_mutations import Json, change_text
 from tests.harness.documents import witness_name
 from tests.harness.keys import second_secret
 
-ED25519_LINE, MLDSA_LINE, KEY_LINE = b"\x04", b"\x06", b"\xffquorumseal.dev/key"
+ED25519_LINE = b"\x04"
+MLDSA_LINE = b"\x06"
+KEY_LINE = b"\xffquorumseal.dev/key"
 _OTHER_LABELS: Final = ("mallory", "carol", "alice/root", "bob/witness", "log", "release-key")
 _HINT_BYTES: Final = 84
 """An ML-DSA-44 signature ends with this many bytes of hints, which have exactly one valid encoding."""
@@ -47,7 +49,8 @@ def honest_second_key(label: str) -> SecondKey:
 
 def odd_second_key(label: str, chance: Random) -> SecondKey:
     """Return a second key that is shared, unlisted, mismatched, or not a valid key at all."""
-    honest, other = honest_second_key(label), honest_second_key(chance.choice(_OTHER_LABELS))
+    honest = honest_second_key(label)
+    other = honest_second_key(chance.choice(_OTHER_LABELS))
     raw = chance.choice(
         (honest.raw[:-1], honest.raw + b"\0", b"\0", bytes(RAW_BYTES), _flip(honest.raw, chance))
     )
@@ -67,7 +70,8 @@ def odd_second_key(label: str, chance: Random) -> SecondKey:
 
 def change_second_signature(signature: Json, message: bytes, key: SecondKey, chance: Random) -> Json:
     """Strip, swap, replay, or damage the second signature within one signature of an envelope."""
-    other, made = honest_second_key(chance.choice(_OTHER_LABELS)), key.sign(message)
+    other = honest_second_key(chance.choice(_OTHER_LABELS))
+    made = key.sign(message)
     seconds = (
         other.raw + other.sign(message),
         other.raw + made,

@@ -102,8 +102,11 @@ class RunningExample:
     """A command that runs at its own pseudo-terminal, where a thread types the answers from the page."""
 
     def __init__(self, team: ProcessOrg, computer: str, example: Example) -> None:
-        self._example, self._computer, self._directory = example, computer, team.computer(computer)
-        self._answers, self._printed = example.output.splitlines(), b""
+        self._example = example
+        self._computer = computer
+        self._directory = team.computer(computer)
+        self._answers = example.output.splitlines()
+        self._printed = b""
         self._terminal, theirs = os.openpty()
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 50, 80, 0, 0))
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), theirs)
@@ -160,7 +163,8 @@ class Guide:
     """A page under ``docs/`` whose commands run on the computers of a ``ProcessOrg``."""
 
     def __init__(self, page: str, team: ProcessOrg) -> None:
-        self.text, self._team = read_page(page), team
+        self.text = read_page(page)
+        self._team = team
         self._unused = read_examples(self.text)
         self.values = {"coordinator.acme.example:7443": team.address}
         """Example values on the page, and the real values that replace them in commands and output."""
@@ -171,7 +175,8 @@ class Guide:
     def start(self, computer: str, beginning: str, *, add: str = "") -> RunningExample:
         """Start the first unused command that starts with ``beginning``, with ``add`` appended to it."""
         example = self._take(beginning)
-        command, output = f"{example.command} {add}".strip(), example.output
+        command = f"{example.command} {add}".strip()
+        output = example.output
         for value in sorted(self.values, key=len, reverse=True):
             command, output = (text.replace(value, self.values[value]) for text in (command, output))
         return RunningExample(self._team, computer, Example(command, output))
@@ -180,7 +185,8 @@ class Guide:
         """Run a command as ``start`` does, check its exit code and its output, and return the output."""
         printed = self.start(computer, beginning, add=add).finish(exit_code=exit_code)
         for reply, name in re.findall(r"(?m)^ +((\S+)/\d{5}-\S+)$", printed):
-            self.values["REPLY"], self.values[f"send you: {name}/[...]"] = reply, f"send you: {reply}"
+            self.values["REPLY"] = reply
+            self.values[f"send you: {name}/[...]"] = f"send you: {reply}"
         self.printed.append(printed)
         return printed
 

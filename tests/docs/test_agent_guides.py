@@ -76,10 +76,8 @@ def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg)
     guide.run("alice", "quorumseal policy edit", add="--yes")
     team.sign_proposal("bob")
 
-    builds, settings = (
-        team.computer("rebuilder") / "builds",
-        team.computer("rebuilder") / ".quorumseal/agent.toml",
-    )
+    builds = team.computer("rebuilder") / "builds"
+    settings = team.computer("rebuilder") / ".quorumseal/agent.toml"
     settings.write_text(guide.block("toml", 1).replace("/srv/rebuilds", str(builds)) + settings.read_text())
     team.release("1.1")
     assert team.state("1.1") == "waiting"
@@ -91,7 +89,8 @@ def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg)
 
 
 def test_a_signer_moves_to_a_security_key(team: ProcessOrg, monkeypatch: pytest.MonkeyPatch) -> None:
-    guide, authenticator = Guide("how-to/signing-keys.md", team), ssh.find_authenticator()
+    guide = Guide("how-to/signing-keys.md", team)
+    authenticator = ssh.find_authenticator()
     with ssh.running_agent(monkeypatch) as directory:
         team.environment["SSH_AUTH_SOCK"] = str(directory / "socket")
         for name in ("bob", "dan"):

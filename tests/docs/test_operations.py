@@ -54,7 +54,8 @@ def test_the_installation_page_confirms_the_program_and_names_every_extra(team: 
 
 
 def test_a_backup_and_an_export_restore_a_lost_data_directory(team: ProcessOrg) -> None:
-    guide, server = Guide("how-to/backup.md", team.create_organization()), team.computer(OPERATOR)
+    guide = Guide("how-to/backup.md", team.create_organization())
+    server = team.computer(OPERATOR)
     team.release("1.0")
     guide.run(OPERATOR, "mkdir")
     guide.run(OPERATOR, "quorumseal coordinator backup")

@@ -52,7 +52,8 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     guide.run("alice/download", "quorumseal verify", exit_code=3)
     guide.check_all_ran("quorumseal coordinator run", "quorumseal join")  # Both ran above.
     screens = " ".join([joined, *guide.printed])
-    assert ("Approve widget 1.0" in screens, find_other_concepts(screens)) == (True, set())
+    assert "Approve widget 1.0" in screens
+    assert find_other_concepts(screens) == set()
 
 
 def test_the_first_tutorial_introduces_fifteen_concepts_and_no_others() -> None:
@@ -60,7 +61,8 @@ def test_the_first_tutorial_introduces_fifteen_concepts_and_no_others() -> None:
     assert {term.lower().removesuffix("s") for term in re.findall(r"(?<!\*)\*([\w -]+)\*(?!\*)", page)} == {
         concept.removesuffix("s") for concept in CONCEPTS
     }
-    assert (len(CONCEPTS), find_other_concepts(page)) == (15, set())
+    assert len(CONCEPTS) == 15
+    assert find_other_concepts(page) == set()
     assert find_other_concepts(f"{page} Witnesses cosign the log.") == {"witness", "log"}
 
 

@@ -43,7 +43,8 @@ def enroll_passkey(link: str, dashboard: str) -> None:
 
 
 def test_the_guide_to_phone_approvals_adds_a_passkey_to_the_policy(team: ProcessOrg) -> None:
-    guide, dashboard = Guide("how-to/approve-on-phone.md", team.create_organization(TWO)), free_address()
+    guide = Guide("how-to/approve-on-phone.md", team.create_organization(TWO))
+    dashboard = free_address()
     guide.run("alice", "quorumseal approval-page")
     with mail_receiver() as mail:
         settings = guide.block("toml").replace("[dashboard]", f'[dashboard]\nlisten = "{dashboard}"')

@@ -93,7 +93,8 @@ def test_a_pipeline_with_its_own_key_requests_and_verifies_a_release(team: Proce
 
 
 def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> None:
-    guide, server = Guide("how-to/publisher.md", team.create_organization()), team.computer("publisher")
+    guide = Guide("how-to/publisher.md", team.create_organization())
+    server = team.computer("publisher")
     directory = Guide("how-to/publish-targets.md#A directory or web server", team)
     join(team, guide, "publisher", f"INVITATION {team.code_option()} --yes")
     write_policy(team, tables=guide.block("toml"))
@@ -124,7 +125,8 @@ def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> N
 
 
 def test_the_npm_commands_publish_and_then_deprecate_a_version(team: ProcessOrg) -> None:
-    guide, server = Guide("how-to/publish-targets.md#npm", team), team.computer("publisher")
+    guide = Guide("how-to/publish-targets.md#npm", team)
+    server = team.computer("publisher")
     target = tomllib.loads(guide.block("toml", 1))["publish"]["widget-npm"]
     with running_verdaccio(team.computer("npm")) as npm:
         npm.log_in(server)
@@ -137,7 +139,8 @@ def test_the_npm_commands_publish_and_then_deprecate_a_version(team: ProcessOrg)
 
 @needs_git
 def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
-    guide, server = Guide("how-to/publish-targets.md#Trusted publishing", team), team.computer("publisher")
+    guide = Guide("how-to/publish-targets.md#Trusted publishing", team)
+    server = team.computer("publisher")
     shell(
         server, "git init -q work && git -C work commit -q --allow-empty -m relay && git clone -q --bare work"
     )

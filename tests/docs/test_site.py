@@ -95,7 +95,8 @@ def page(site: Path) -> Iterator[Page]:
 def find_problems(home: Page, paths: Iterable[str]) -> list[str]:
     """Check pages on a phone and on a laptop, in light and dark mode."""
     assert home.context.browser
-    problems, requests = [], []
+    problems = []
+    requests = []
     with home.context.browser.new_page(base_url=home.url, reduced_motion="reduce") as page:
         page.on("request", lambda request: requests.append(request.url))
         page.route("**/search_index.json", lambda route: route.fulfill(json={"docs": []}))  # This saves time.

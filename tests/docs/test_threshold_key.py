@@ -35,7 +35,8 @@ def answer(running: RunningExample, *answers: str) -> str:
 def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team: ProcessOrg) -> None:
     for program in ("cosign", "crane", "gpg", "gpgv"):
         require(program)
-    guide, directory = Guide("tutorials/threshold-signature.md", team), team.computer("you")
+    guide = Guide("tutorials/threshold-signature.md", team)
+    directory = team.computer("you")
     registry = free_address().replace("127.0.0.1", "localhost")
     guide.values |= {"localhost:7443": team.address, "localhost:5000": registry}
     # The test must be the parent of the background programs, so that it can stop them.
@@ -145,7 +146,8 @@ def test_holders_join_with_the_initial_signers_and_each_screen_leads_to_the_next
 
 
 def test_holders_are_added_later_and_sign_again_after_a_computer_is_replaced(team: ProcessOrg) -> None:
-    guide, org = Guide("how-to/threshold-key.md", team.create_organization()), ThresholdOrg(team)
+    guide = Guide("how-to/threshold-key.md", team.create_organization())
+    org = ThresholdOrg(team)
     passphrase = team.directory / "passphrase"
     passphrase.write_text("the passphrase of sec-1\n")
 

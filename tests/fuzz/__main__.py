@@ -40,10 +40,13 @@ def fuzz_go(name: str, seconds: float, directory: Path) -> str:
     reported as a failure.
     """
     package, function = GO_TARGETS[name]
-    place, program = PROJECT / "verifier_go/internal" / package, str(directory / "program")
+    place = PROJECT / "verifier_go/internal" / package
+    program = str(directory / "program")
     _run(["go", "test", "-c", f"-fuzz={function}", "-o", program], directory, place)
     flags = f"run=^$ fuzz={function} parallel=1 fuzzminimizetime=0".split()
-    start, spent, inputs = _spent_by_children(), 0.0, 0
+    start = _spent_by_children()
+    spent = 0.0
+    inputs = 0
     while spent < seconds:
         count = _MIN_ROUND_INPUTS + int((seconds - spent) * inputs / spent if spent else 0)
         words = [f"-test.{flag}" for flag in (*flags, f"fuzztime={count}x", f"fuzzcachedir={directory}")]
@@ -62,14 +65,16 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=5, help="CPU time for each target (default: 5)")
     parser.add_argument("--deep", action="store_true", help="fuzz each target for one to ten minutes")
     parser.add_argument("--keep", action="store_true", help="add new Python inputs to the corpus")
-    asked, failed = parser.parse_args(), 0
+    asked = parser.parse_args()
+    failed = 0
     if unknown := set(asked.targets) - set(names):
         parser.error(f"there is no target {min(unknown)}")
     for target in asked.targets:
         if target not in NAMES and shutil.which("go") is None:
             sys.stdout.write(f"{target:16}NOT RUN, for lack of Go\n")
             continue
-        name, directory = target.removeprefix("go-"), PROJECT / "build/fuzz" / target
+        name = target.removeprefix("go-")
+        directory = PROJECT / "build/fuzz" / target
         (directory / "inputs").mkdir(parents=True, exist_ok=True)
         seconds = (600 if name in LONGEST else 60) if asked.deep else asked.seconds
         try:
@@ -77,7 +82,8 @@ def main() -> int:
             said += minimise(name, directory) if asked.keep and name == target else ""
         except ChildProcessError:
             last = (directory / "log.txt").read_text(errors="replace").splitlines()[-40:]
-            said, failed = "\n".join(["FAILED", *(line[:200] for line in last)]), failed + 1
+            said = "\n".join(["FAILED", *(line[:200] for line in last)])
+            failed = failed + 1
         sys.stdout.write(f"{target:16}{said}\n")
         sys.stdout.flush()
     return 1 if failed else 0

@@ -57,7 +57,8 @@ class Attacker:
     def __init__(
         self, theft: CompromiseLevel, overheard: frozenset[tuple[bytes, bytes]] = frozenset()
     ) -> None:
-        self._theft, self._overheard = theft, overheard
+        self._theft = theft
+        self._overheard = overheard
         self.signed = set[tuple[bytes, bytes]]()
 
     def seal(self, draft: bytes) -> list[bytes]:

@@ -36,7 +36,8 @@ def change_values(data: bytes, chance: Random) -> bytes:
     pattern = chance.choice((_VALUE, _VALUE, _MEMBER, _WORD))
     if not (found := list(pattern.finditer(data))):
         return data
-    old, other = chance.choice(found), chance.choice(found)[0]
+    old = chance.choice(found)
+    other = chance.choice(found)[0]
     alike = chance.choice([match[0] for match in found if match[0][:2] == old[0][:2]])
     if pattern is _MEMBER:
         new = chance.choice((b"", other + old[0], alike))
@@ -68,14 +69,18 @@ def fuzz(name: str, seconds: float, directory: Path) -> str:
 
 
 def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, directory: Path) -> None:
-    start, inputs, accepted, told = target.seconds(), 0, 0, 0.0
+    start = target.seconds()
+    inputs = 0
+    accepted = 0
+    told = 0.0
     # For each block in another process, libFuzzer watches a function that does nothing.
     stand_ins = defaultdict[object, Any](lambda: atheris.instrument_func(lambda: None))
 
     def read(data: bytes) -> None:
         nonlocal inputs, accepted, told
         before = target.seconds() - start
-        inputs, accepted = inputs + 1, accepted + target.read(data)
+        inputs = inputs + 1
+        accepted = accepted + target.read(data)
         for block in target.blocks():
             stand_ins[block]()
         if (spent := target.seconds() - start) - before > MAX_INPUT_SECONDS:
@@ -116,7 +121,9 @@ def minimise(name: str, directory: Path) -> str:
             coverage.switch_context(str(number))
             target.read(data)
             blocks.append({*target.blocks()})
-    measured, taken, kept = coverage.get_data(), set[object](), list[bytes]()
+    measured = coverage.get_data()
+    taken = set[object]()
+    kept = list[bytes]()
     for number, data in enumerate(inputs):
         measured.set_query_context(str(number))
         arcs = {(file, arc) for file in measured.measured_files() for arc in measured.arcs(file) or ()}

@@ -45,7 +45,8 @@ def recent_org(**changes: Any) -> InMemoryOrg:
 
 def branch_of(org: InMemoryOrg) -> InMemoryOrg:
     """Return a second coordinator with the same log entries and the same log key, to create a split view."""
-    other, (first, *rest) = copy(org), (stored.entry for stored in org.store.entries)
+    other = copy(org)
+    (first, *rest) = (stored.entry for stored in org.store.entries)
     other.store = MemoryStore()
     other.state = start_log(first, other.store, pinned=None, at=org.now)
     for entry in rest:
@@ -61,7 +62,8 @@ class FakeTransport:
     """
 
     def __init__(self, org: InMemoryOrg) -> None:
-        self.org, self.page_entries = org, 4
+        self.org = org
+        self.page_entries = 4
         self.calls: list[str] = []
         self.cosigned: list[bytes] = []
         self.attachments: dict[str, Attachment] = {}
@@ -77,14 +79,16 @@ class FakeTransport:
 
     def start_new_log(self) -> None:
         """Adopt a policy that starts a new log with a new key. Agents can still read the previous log."""
-        state, number = self.org.state, len(self.finished) + 2
+        state = self.org.state
+        number = len(self.finished) + 2
         self.finished.append((state.policy.log.origin, state.first, state.size, self.org.checkpoint()))
         self.org.change(log=witnessed_log(origin=f"log.acme.example/{number}", by=f"log/{number}"))
         self.org.log_key = f"log/{number}"
 
     def start_planned_log(self) -> None:
         """Start a log as ``policy edit --new-log`` does."""
-        org, number = self.org, len(self.finished)
+        org = self.org
+        number = len(self.finished)
         state = org.state
         self.finished.append((state.policy.log.origin, state.first, state.size, org.checkpoint()))
         context = PolicyContext(state=state, history=org.store, stored_before=lambda _: state.size)
@@ -100,7 +104,8 @@ class FakeTransport:
         origins = [log[0] for log in logs]
         number = origins.index(origin) if origin in origins else len(logs) - 1 if origin else self.oldest_log
         if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
-            number, start = number + 1, 0
+            number = number + 1
+            start = 0
         origin, first, end, checkpoint = logs[number]
         entries = [stored.entry.data for stored in self.org.store.entries[first:end]]
         is_end = start + self.page_entries >= len(entries)
@@ -191,7 +196,8 @@ class AgentFactory:
 
     def __init__(self, directory: Path, stack: ExitStack, **changes: Any) -> None:
         self.link = FakeTransport(recent_org(**changes))
-        self._directory, self._stack = directory, stack
+        self._directory = directory
+        self._stack = stack
 
     @property
     def org(self) -> InMemoryOrg:

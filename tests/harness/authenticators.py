@@ -14,7 +14,10 @@ from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
 
 PAGE: Final = "https://approve.acme.example"
-TOUCHED, VERIFIED, SYNCED, EXTENDED = 0x01, 0x04, 0x18, 0x80
+TOUCHED = 0x01
+VERIFIED = 0x04
+SYNCED = 0x18
+EXTENDED = 0x80
 
 
 class FakeSecurityKey(Frozen, eq=False):
@@ -59,7 +62,8 @@ class FakePasskey(Frozen, eq=False):
         challenge = urlsafe_b64encode(signed_by_openssh(message, STATEMENT_NAMESPACE)).decode().rstrip("=")
         said = {"type": "webauthn.get", "challenge": challenge, "origin": self.asked_by, **dict(self.members)}
         client_data = json.dumps(said, separators=(",", ":")).encode()
-        head, host = bytes([self.flags]) + bytes(4), self.origin.split("/")[2].split(":")[0]
+        head = bytes([self.flags]) + bytes(4)
+        host = self.origin.split("/")[2].split(":")[0]
         made = self.bare.sign(_hash(host.encode()) + head + self.extensions + _hash(client_data))
         parts = b"webauthn-sk-ecdsa-sha2-nistp256@openssh.com", _as_openssh(made, self.bare)
         rest = self.asked_by.encode(), client_data, self.extensions

@@ -77,7 +77,8 @@ def _cached(program: str) -> Path:
     version, script = _RECIPES[program]
     cache = Path(os.environ.get("QUORUMSEAL_TEST_CACHE") or Path.home() / ".cache/quorumseal-tests")
     prefix = cache.absolute() / "programs" / f"{program}-{version}"
-    built, complete = prefix / "bin" / program, prefix / "complete"
+    built = prefix / "bin" / program
+    complete = prefix / "complete"
     prefix.parent.mkdir(parents=True, exist_ok=True)
     with Path(f"{prefix}.lock").open("w") as lock, TemporaryDirectory() as scratch:
         fcntl.flock(lock, fcntl.LOCK_EX)  # Several runs may share the cache.

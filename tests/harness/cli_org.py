@@ -50,7 +50,8 @@ class PublishingTransport(FakeTransport):
 
 class _Keyboard:
     def __init__(self, lines: list[Typed], terminal: int) -> None:
-        self.lines, self._terminal = lines, terminal
+        self.lines = lines
+        self._terminal = terminal
 
     def isatty(self) -> bool:
         return bool(self.lines)
@@ -73,12 +74,10 @@ class CliOrg:
         patch: pytest.MonkeyPatch,
         capture: pytest.CaptureFixture[str],
     ) -> None:
-        self.agent_factory, self.directory, self._patch, self._capture = (
-            agent_factory,
-            directory,
-            patch,
-            capture,
-        )
+        self.agent_factory = agent_factory
+        self.directory = directory
+        self._patch = patch
+        self._capture = capture
         self.link = agent_factory.link = PublishingTransport(agent_factory.org)
         directory.mkdir()
         self.build(GOOD)

@@ -58,11 +58,14 @@ class Cluster:
     """A PostgreSQL primary and its replica. The current primary has a fixed port, as if behind a proxy."""
 
     def __init__(self, directory: Path, programs: Path) -> None:
-        self._directory, self._programs, self._port = directory, programs, free_port()
+        self._directory = directory
+        self._programs = programs
+        self._port = free_port()
         self._names = (f"server-{number}" for number in count())
         self._running: set[str] = set()
         self._sessions = ExitStack()
-        self._primary, self._replica = next(self._names), ""
+        self._primary = next(self._names)
+        self._replica = ""
         self.url = f"postgresql://quorumseal@127.0.0.1:{self._port}/postgres"
 
     def start(self) -> None:
@@ -126,7 +129,8 @@ class Cluster:
 
     def promote_copy(self) -> int:
         """Start a second primary and return its port. The first primary keeps running with its replica."""
-        name, port = self.take_base_backup(), free_port()
+        name = self.take_base_backup()
+        port = free_port()
         (self._directory / name / "standby.signal").touch()
         self._start(name, port, "-c synchronous_standby_names=")
         self._run("pg_ctl", "promote", "--pgdata", name)

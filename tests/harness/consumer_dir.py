@@ -31,7 +31,8 @@ class ConsumerDir:
     """
 
     def __init__(self, directory: Path) -> None:
-        self.directory, self.acme = directory, ExampleOrg()
+        self.directory = directory
+        self.acme = ExampleOrg()
         self.bundle = self.acme.release()
         self.put(BUNDLE, self.bundle)
         self.put(ARTIFACT, GOOD)

@@ -45,7 +45,8 @@ class Probe:
     """Observes one process. All probes of a test share one directory."""
 
     def __init__(self, directory: Path) -> None:
-        self._directory, self._computer = directory, Path.cwd().name
+        self._directory = directory
+        self._computer = Path.cwd().name
         self._records = os.open(directory / RECORDS, os.O_WRONLY | os.O_APPEND)
         self._task = wire.SigningTask()
         """The task that the holder's next reply answers."""
@@ -116,7 +117,9 @@ class Probe:
 
 
 def _run() -> None:
-    probe, poll, ask = Probe(Path(sys.argv[1])), GrpcTransport.poll_signing_task, HolderMailboxes.ask
+    probe = Probe(Path(sys.argv[1]))
+    poll = GrpcTransport.poll_signing_task
+    ask = HolderMailboxes.ask
 
     def observed_poll(transport: GrpcTransport, request: wire.PollSigningTaskRequest) -> wire.SigningTask:
         return probe.poll(lambda sent: poll(transport, sent), request)

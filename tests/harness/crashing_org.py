@@ -25,7 +25,9 @@ from tests.harness.suggested_commands import find_commands
 from tests.harness.threshold_org import PASSPHRASE, ThresholdOrg
 
 SEED: Final = 9591
-COMMAND, AGENT, COORDINATOR = "command", "agent", "coordinator"
+COMMAND = "command"
+AGENT = "agent"
+COORDINATOR = "coordinator"
 MAX_CALLS: Final = {
     "write backup": 10,
     "write share": 10,
@@ -57,7 +59,8 @@ class CrashingOrg(ThresholdOrg):
 
     def __init__(self, team: ProcessOrg, directory: Path) -> None:
         super().__init__(team)
-        self.random, self.landings = Random(SEED), Counter[str]()
+        self.random = Random(SEED)
+        self.landings = Counter[str]()
         self.printed: dict[tuple[str, str], set[str]] = {}
         """Every share line that any command has printed, by holder and product."""
         self._directory = directory

@@ -36,7 +36,9 @@ class DatabaseOrg(InMemoryOrg):
 
     def __init__(self, database: str, directory: Path, **changes: Any) -> None:
         super().__init__(**changes)
-        self.database, self.mark, self.keys = database, directory / "mark", ["log"]
+        self.database = database
+        self.mark = directory / "mark"
+        self.keys = ["log"]
         self.clock_error = timedelta(0)
         self._started: list[Writer] = []
         self._writers: list[Writer] = []

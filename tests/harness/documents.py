@@ -24,8 +24,11 @@ from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.keys import key, owner, secret
 
 START: Final = datetime(2027, 1, 4, 9, tzinfo=UTC)
-MINUTE, HOUR, DAY = timedelta(minutes=1), timedelta(hours=1), timedelta(days=1)
-ARTIFACT, GOOD = "widget.tar.gz", b"good\n"
+MINUTE = timedelta(minutes=1)
+HOUR = timedelta(hours=1)
+DAY = timedelta(days=1)
+ARTIFACT = "widget.tar.gz"
+GOOD = b"good\n"
 
 _Predicate = TypeVar("_Predicate", bound=Predicate)
 

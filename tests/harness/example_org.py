@@ -73,7 +73,9 @@ class ExampleOrg:
     """An organization with an ``UncheckedLog`` and honest witnesses, which will not cosign an invalid log."""
 
     def __init__(self, first: PolicyFixture = FIRST) -> None:
-        self.now, self.log, self.trust = START, UncheckedLog(first, START), first.trust()
+        self.now = START
+        self.log = UncheckedLog(first, START)
+        self.trust = first.trust()
         laptops = (witness.name.partition("/")[2] for witness in first.policy.log.witnesses)
         self.witnesses = [HonestWitness(laptop, first.root.digest) for laptop in laptops]
         self._reader = HonestWitness("coordinator", first.root.digest)

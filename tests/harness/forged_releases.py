@@ -65,7 +65,8 @@ class Consumer:
         self._acme = acme
         self.approved, *self.forgeries = offers
         self.home = acme.computer("keeper") / "quorumseal-release-key"
-        repository, key = f"{host}/acme/widget", self.home / "acme.pem"
+        repository = f"{host}/acme/widget"
+        key = self.home / "acme.pem"
         (self.home / "signed.yaml").write_text(kyverno_policy(repository, key))
         (self.home / "policy.json").write_text(podman_policy(repository, key))
         done = self.run(_SETUP, self.approved)
@@ -165,10 +166,8 @@ def _push(host: str, tag: str, directory: Path) -> Offer:
 
 def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
     """Release, download, and deliver ``offer``, and return it."""
-    file, accept_warnings = (
-        f"'{offer.directory}/widget.tar.gz'",
-        "--accept-warnings unreadable,baseline-missing --reason Tested.",
-    )
+    file = f"'{offer.directory}/widget.tar.gz'"
+    accept_warnings = "--accept-warnings unreadable,baseline-missing --reason Tested."
     line = f"request widget@{version} {file} --image {offer.image} {accept_warnings} --yes"
     team.run("alice", line)
     for name in ("bob", "carol"):

@@ -167,10 +167,8 @@ class GrpcOrg(ExitStack):
 
     def draft(self, version: str = "1.0", by: str = "rita", **notes: Any) -> Request:
         """Return an unsigned release request without submitting it."""
-        said, artifacts = (
-            RequestNotes(deadline=now() + 3 * DAY, **notes),
-            (subject(content=version.encode()),),
-        )
+        said = RequestNotes(deadline=now() + 3 * DAY, **notes)
+        artifacts = (subject(content=version.encode()),)
         return request(
             by, self.state.policy, now(), version=version, notes=said.to_json(), artifacts=artifacts
         )

@@ -145,7 +145,9 @@ class InMemoryOrg:
     def __init__(
         self, root: Root = ROOT, by: str = INITIAL_SIGNERS, *, at: datetime = START, **changes: Any
     ) -> None:
-        self.now, self.store, self.log_key = at, MemoryStore(), "log"
+        self.now = at
+        self.store = MemoryStore()
+        self.log_key = "log"
         self.attachments: dict[str, Attachment] = {}
         self.ended_logs: list[LogPage] = []
         self.signs_findings = False
@@ -351,10 +353,8 @@ class InMemoryOrg:
         """Append an entry without the coordinator's own checks. The witnesses' checks still apply."""
         name = asked.digest if asked else None
         ceremony_state = None if kind == "note" else self.state.open_ceremonies.get(name or "")
-        previous, policy = (
-            ceremony_state.ceremony.last_entry if ceremony_state else None,
-            self.state.policy.digest,
-        )
+        previous = ceremony_state.ceremony.last_entry if ceremony_state else None
+        policy = self.state.policy.digest
         entry = Entry(
             type=EntryType(kind), at=self.now, policy=policy, ceremony=name, previous=previous, body=body
         )

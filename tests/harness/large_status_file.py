@@ -34,7 +34,8 @@ def create_with_required_status(team: ProcessOrg) -> str:
     """
     team.create_organization()
     metrics = free_address()
-    settings, trust = data_directory(team) / "coordinator.toml", team.computer("consumer") / "trust.json"
+    settings = data_directory(team) / "coordinator.toml"
+    trust = team.computer("consumer") / "trust.json"
     settings.write_text(f'metrics = "{metrics}"\n{settings.read_text()}')
     trust.write_text(json.dumps({**json.loads(trust.read_text()), "status_required": True}))
     return metrics

@@ -24,7 +24,8 @@ class ObjectStorage:
     """A running server with the buckets ``private`` and ``public``."""
 
     def __init__(self, process: subprocess.Popen[bytes], endpoint: str) -> None:
-        self._process, self.endpoint = process, endpoint
+        self._process = process
+        self.endpoint = endpoint
 
     def at(self, location: str) -> BucketSettings:
         return BucketSettings(location=location, endpoint=self.endpoint)
@@ -63,7 +64,8 @@ def running_object_storage(directory: Path) -> Iterator[ObjectStorage]:
         "CI_CD": "on",
     }
     environment = os.environ | {f"MINIO_{name}": value for name, value in settings.items()}
-    address, certificates = free_address(), f"--certs-dir={directory}-certificates"
+    address = free_address()
+    certificates = f"--certs-dir={directory}-certificates"
     command = [program, "server", "--quiet", certificates, "--address", address, str(directory)]
     with subprocess.Popen(command, env=environment) as process:
         try:

@@ -46,7 +46,8 @@ class FakeOidcIssuer:
     """Issues CI job tokens for a single repository, acme/widget."""
 
     def __init__(self, address: str = "https://issuer.example", provider: str = "github") -> None:
-        self.address, self.provider = address, provider
+        self.address = address
+        self.provider = provider
         self.keys = {"first": rsa_key("first")}
         """The keys that the issuer publishes, by key ID."""
         self.calls = 0
@@ -76,7 +77,8 @@ class FakeOidcIssuer:
 
     def claims(self, audience: str, version: str = "1.0", at: datetime | None = None) -> dict[str, object]:
         """Return the claims of a job that was started by pushing the tag for this version."""
-        ref, now = f"refs/tags/v{version}", int((at or datetime.now(UTC)).timestamp())
+        ref = f"refs/tags/v{version}"
+        now = int((at or datetime.now(UTC)).timestamp())
         common = {"iss": self.address, "aud": audience, "sha": COMMIT}
         times = {"iat": now, "nbf": now - 5, "exp": now + 300}
         if self.provider == "gitlab":

@@ -11,7 +11,8 @@ from cryptography.exceptions import UnsupportedAlgorithm
 
 from quorumseal.proofs.signatures import mldsa44
 
-OLD_VERSION, OLD_OPENSSL = "no mldsa module", "UnsupportedAlgorithm"
+OLD_VERSION = "no mldsa module"
+OLD_OPENSSL = "UnsupportedAlgorithm"
 DEFECTS: Final = (OLD_VERSION, OLD_OPENSSL)
 _MODULE: Final = "cryptography.hazmat.primitives.asymmetric.mldsa"
 

@@ -55,7 +55,8 @@ def org_of_yesterday() -> InMemoryOrg:
 
 def log_of(org: InMemoryOrg) -> list[Item]:
     """Return the organization's entire log as the items of a transfer file."""
-    entries, origin = tuple(stored.entry.data for stored in org.store.entries), org.state.policy.log.origin
+    entries = tuple(stored.entry.data for stored in org.store.entries)
+    origin = org.state.policy.log.origin
     return [LogPage(origin=origin, start=0, entries=entries, checkpoint=org.checkpoint(), is_last=True)]
 
 

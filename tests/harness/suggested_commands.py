@@ -101,7 +101,8 @@ def find_refusal(arguments: str, *, is_complete: bool) -> str | None:
             if rest in ([], ["--help"], ["COMMAND", "--help"]) or words == ["--version"]
             else "there is no such command"
         )
-    command, rest = load_command(name), words[len(name.split()) :]
+    command = load_command(name)
+    rest = words[len(name.split()) :]
     parser = make_parser(name, command)
     try:
         parser.check_options(rest)

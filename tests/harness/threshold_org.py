@@ -22,7 +22,8 @@ class ThresholdOrg:
     """Runs the commands of the holders' operators and of the administrators alice and bob."""
 
     def __init__(self, team: ProcessOrg, holders: Sequence[str] = HOLDERS) -> None:
-        self.team, self.holders = team, holders
+        self.team = team
+        self.holders = holders
         self.agents: dict[str, subprocess.Popen[str]] = {}
 
     def enroll(self, name: str, change: str) -> None:
@@ -104,7 +105,8 @@ class ThresholdOrg:
 
     def check_signed(self, release: str, key_pem: bytes) -> None:
         """Wait until the signatures of ``PRODUCT@VERSION`` are published, and verify one with this key."""
-        directory, key = self.published(f"{release}.signatures"), load_pem_public_key(key_pem)
+        directory = self.published(f"{release}.signatures")
+        key = load_pem_public_key(key_pem)
         assert isinstance(key, Ed25519PublicKey)
 
         def read() -> tuple[bytes, bytes] | None:

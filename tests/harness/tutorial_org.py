@@ -73,7 +73,8 @@ class TutorialOrg:
 @contextmanager
 def following_tutorial(team: ProcessOrg) -> Iterator[TutorialOrg]:
     """Follow steps 3 to 8, and keep the token issuer and the package index running."""
-    deployment, server = Deployment(team), team.computer("publisher")
+    deployment = Deployment(team)
+    server = team.computer("publisher")
     with issuing() as issuer, running_pypiserver(team.computer("index"), "-a", "update", "-v") as index:
         init = deployment.init_command(_arguments_after("docker compose run --rm init"))
         shown = team.run(OPERATOR, init).out

@@ -40,8 +40,10 @@ class UncheckedLog:
     def fork(self) -> "UncheckedLog":
         """Return an independent copy of the log, which can then diverge from the original."""
         other = copy(self)
-        other.entries, other.ceremonies = [*self.entries], {**self.ceremonies}
-        other._nodes, other._cosigned = {**self._nodes}, [*self._cosigned]
+        other.entries = [*self.entries]
+        other.ceremonies = {**self.ceremonies}
+        other._nodes = {**self._nodes}
+        other._cosigned = [*self._cosigned]
         return other
 
     def adopt(self, governance: PolicyFixture, at: datetime, inherited: Sequence[Outcome] = ()) -> Entry:
@@ -105,7 +107,8 @@ class UncheckedLog:
         )
 
     def bundle(self, asked: Request, governance: PolicyFixture | None = None) -> bytes:
-        entries, signed = self.ceremonies[asked.digest], (governance or self.governance).signed
+        entries = self.ceremonies[asked.digest]
+        signed = (governance or self.governance).signed
         return write_file(Bundle(signed=signed, entries=entries, proofs=self.proofs(entries[-1])))
 
     def status_file(
@@ -139,7 +142,8 @@ class HonestWitness:
     """A witness that checks new entries, and cosigns only a checkpoint that it has computed itself."""
 
     def __init__(self, laptop: str, pinned: str) -> None:
-        self.laptop, self._pinned = laptop, pinned
+        self.laptop = laptop
+        self._pinned = pinned
         self.ledger: WitnessState | None = None
         self.error: str | None = None
         """The code of the error that made the witness reject the log in its latest check, if any."""
@@ -147,7 +151,8 @@ class HonestWitness:
     def check_and_cosign(self, log: UncheckedLog, at: datetime) -> bool:
         """Check the new entries, cosign the checkpoint if they are valid, and return whether they were."""
         try:
-            self.ledger, self.error = self._read(log, at), None
+            self.ledger = self._read(log, at)
+            self.error = None
         except QuorumsealError as error:
             self.error = error.code
             return False

@@ -24,7 +24,8 @@ class VaultServer:
     """A running Vault server. Many tests share the server, so each test must use its own key names."""
 
     def __init__(self, address: str, log: Path) -> None:
-        self.address, self._log = address, log
+        self.address = address
+        self._log = log
         self.environment = {"VAULT_ADDR": f"http://{address}", "VAULT_TOKEN": TOKEN}
 
     def call(self, method: str, path: str, **body: Any) -> Any:
@@ -66,7 +67,8 @@ class VaultServer:
 @contextmanager
 def running_vault(directory: Path) -> Iterator[VaultServer]:
     program = shutil.which("vault") or pytest.skip("keys in a service, for lack of vault")
-    log, address = directory / "vault.log", free_address()
+    log = directory / "vault.log"
+    address = free_address()
     options = ["-dev-no-store-token", f"-dev-root-token-id={TOKEN}", f"-dev-listen-address={address}"]
     with (
         log.open("w") as written,

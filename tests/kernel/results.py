@@ -14,7 +14,8 @@ from quorumseal.errors import Fact, QuorumsealError
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
 
-OK, MALFORMED = "accepted", "format.malformed"
+OK = "accepted"
+MALFORMED = "format.malformed"
 TICK: Final = timedelta(milliseconds=1)
 """The smallest difference between two timestamps."""
 SKEW: Final = timedelta(minutes=5)

@@ -12,7 +12,9 @@ from tests.harness.documents import START, request, subject
 from tests.harness.example_org import FIRST
 from tests.kernel.results import OK, answer, error_of
 
-OTHER, RENAMED, MISSING = "artifact.other", "artifact.renamed", "artifact.missing"
+OTHER = "artifact.other"
+RENAMED = "artifact.renamed"
+MISSING = "artifact.missing"
 NAMES: Final = "x.zip", "bin/x.zip", "linux/tool", "mac/tool", "doc/en/guide.pdf", "x (1).zip"
 IMAGE: Final = replace(subject("image", b"image"), uri="oci://registry.example/widget")
 ASKED: Final = request(

@@ -16,7 +16,9 @@ from tests.harness.keys import key
 from tests.kernel.ceremonies import ceremony_of, entries_of, entry_after, policy_with
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 
-CHAIN, SIGNATURE, PASSKEY = "ceremony.chain", "statement.signature", "statement.passkey"
+CHAIN = "ceremony.chain"
+SIGNATURE = "statement.signature"
+PASSKEY = "statement.passkey"
 POLICY: Final = FIRST.policy
 ASKED: Final = request("rita", POLICY, START)
 OPENING, DECIDING, _ = entries_of("alice")
@@ -26,7 +28,9 @@ YES: Final = Approval(signer="bob", signed_at=START, request=ASKED.digest, roles
 
 def test_a_ceremony_keeps_each_statement_with_the_key_that_signed_it() -> None:
     ceremony = ceremony_of("alice/stick, bob/phone rejects")
-    assert (ceremony.policy, ceremony.request, ceremony.request_key) == (POLICY, ASKED, key("rita"))
+    assert ceremony.policy == POLICY
+    assert ceremony.request == ASKED
+    assert ceremony.request_key == key("rita")
     decisions = [
         (type(decision.decision), decision.decision.signer, decision.key) for decision in ceremony.decisions
     ]

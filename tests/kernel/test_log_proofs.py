@@ -65,7 +65,8 @@ def test_a_witness_with_a_revoked_key_does_not_count() -> None:
     "changes", [{"scheme": "security-key-ed25519", "application": "ssh:"}, {"public": "?"}]
 )
 def test_only_a_plain_ed25519_key_signs_or_cosigns(changes: dict[str, Any]) -> None:
-    seen, (alice, *others) = cosigned({1: "alice carol", 6: "frank"}), LOG.witnesses
+    seen = cosigned({1: "alice carol", 6: "frank"})
+    (alice, *others) = LOG.witnesses
     witnesses = replace(alice, key=replace(alice.key, **changes)), *others
     assert check_witnessed(*seen, replace(LOG, witnesses=witnesses)).at == START + 6 * MINUTE
     assert answer(check_witnessed, *seen, replace(LOG, key=replace(LOG.key, **changes))) == "log.proof"

@@ -14,7 +14,8 @@ from tests.harness.keys import key
 from tests.kernel.ceremonies import policy_with
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 
-INVALID, SECOND = "policy.invalid", timedelta(seconds=1)
+INVALID = "policy.invalid"
+SECOND = timedelta(seconds=1)
 ONE: Final = (need("a"),)
 RELEASE: Final = rule("release", TWO, "a")
 NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(label)) for label in ("one", "other"))

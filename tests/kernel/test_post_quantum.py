@@ -77,7 +77,8 @@ def test_the_kernel_gives_the_result_that_the_specification_requires(description
 
 def test_a_classical_witness_still_determines_when_a_post_quantum_release_was_witnessed() -> None:
     release = verify_scene(SCENES["The hybrid witness comes second and just in time"][0])
-    assert (release.is_post_quantum, release.witnessed_at) == (True, START)
+    assert release.is_post_quantum is True
+    assert release.witnessed_at == START
 
 
 def test_an_unknown_witness_is_reported_before_a_revoked_one_because_an_upgrade_might_help() -> None:

@@ -30,7 +30,8 @@ def test_a_key_of_each_scheme_verifies_only_its_own_signatures(
     label: str, scheme: str, application: str | None
 ) -> None:
     listed = key(label)
-    assert (listed.scheme, listed.application) == (scheme, application)
+    assert listed.scheme == scheme
+    assert listed.application == application
     assert listed.id == "sha256:" + hashlib.sha256(listed.public.encode()).hexdigest()
     assert listed.is_passkey == scheme.startswith("passkey")
     assert listed.has_signed(sign(ROOT, label))

@@ -15,7 +15,10 @@ from tests.harness.keys import key
 from tests.kernel.ceremonies import ENOUGH, ceremony_of, policy_with
 from tests.kernel.results import FOREIGN, OK, answer, error_of
 
-INVALID, CANCELED, VETOED, SHORT = "request.invalid", "ceremony.cancelled", "ceremony.vetoed", "quorum.short"
+INVALID = "request.invalid"
+CANCELED = "ceremony.cancelled"
+VETOED = "ceremony.vetoed"
+SHORT = "quorum.short"
 FOR_RITA: Final[dict[str, Any]] = {"by": "ci", "on_behalf_of": "rita"}
 
 
@@ -192,7 +195,8 @@ def test_a_requester_is_a_pending_approver_only_if_the_rule_counts_their_approva
 def test_a_filled_role_still_awaits_approvers_who_would_make_passkey_approvals_count() -> None:
     policy = ruled(need("engineering"), need("security"), need("release"))
     tally = tally_of("alice, carol/phone, frank/phone", policy)
-    assert (tally.seats[0].signers, tally.seats[0].awaited) == (("alice",), ("bob", "erin"))
+    assert tally.seats[0].signers == ("alice",)
+    assert tally.seats[0].awaited == ("bob", "erin")
 
 
 def test_a_signer_with_only_a_passkey_is_not_a_pending_break_glass_approver() -> None:

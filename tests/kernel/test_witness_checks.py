@@ -16,7 +16,10 @@ from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.ceremonies import entries_of, entry_after
 from tests.kernel.results import FOREIGN, OK, SKEW, TICK, answer
 
-TIME, POLICY, OUTCOMES, CEREMONY = "log.time", "log.policy", "log.outcomes", "log.ceremony"
+TIME = "log.time"
+POLICY = "log.policy"
+OUTCOMES = "log.outcomes"
+CEREMONY = "log.ceremony"
 EXPIRY: Final = START + 7 * DAY
 NOTE: Final = Entry(type=EntryType.NOTE, at=START, policy=FIRST.policy.digest)
 RELEASE: Final = entries_of()
@@ -146,15 +149,14 @@ def test_a_witness_remembers_an_aborted_request_until_its_timeout(at: datetime, 
 
 
 def test_ceremonies_may_interleave_and_each_commit_adds_one_outcome() -> None:
-    other, written = entries_of(version="2"), UncheckedLog(FIRST, START)
+    other = entries_of(version="2")
+    written = UncheckedLog(FIRST, START)
     entries = [written.append(entry) for pair in zip(other, RELEASE, strict=True) for entry in pair]
     witness_state = ledger_after(entries)
     assert witness_state.outcomes == (Outcome(commit=other[-1].digest), Outcome(commit=COMMIT.digest))
-    assert (witness_state.head, witness_state.open, witness_state.checkpoint) == (
-        heads_of(witness_state.outcomes)[-1],
-        {},
-        written.checkpoint,
-    )
+    assert witness_state.head == heads_of(witness_state.outcomes)[-1]
+    assert witness_state.open == {}
+    assert witness_state.checkpoint == written.checkpoint
 
 
 @pytest.mark.parametrize(
@@ -189,7 +191,9 @@ def test_a_new_policy_for_the_same_log_cannot_inherit_outcomes() -> None:
 def test_a_policy_must_have_seen_all_outcomes_before_the_previous_policy_entry() -> None:
     second = HEIR.next(INITIAL_SIGNERS)
     witness_state = append(heirs_ledger(), adoption(second), at=START)
-    assert (witness_state.policy, witness_state.opened, witness_state.head) == (second.policy, {}, HEADS[3])
+    assert witness_state.policy == second.policy
+    assert witness_state.opened == {}
+    assert witness_state.head == HEADS[3]
     assert answer_to(witness_state, adoption(second.next(INITIAL_SIGNERS, seen=HEADS[2]))) == OUTCOMES
     assert answer_to(witness_state, adoption(second.next(INITIAL_SIGNERS, seen=HEADS[3]))) == OK
 
@@ -243,8 +247,6 @@ def test_a_new_log_has_a_new_tree_and_the_inherited_outcomes() -> None:
         HEIR.next(INITIAL_SIGNERS, log=NEXT_LOG, seen=head), START, inherited=[REVOKED, NEW]
     )
     witness_state = append(heirs_ledger(), written.entries[0], at=START)
-    assert (witness_state.checkpoint, witness_state.outcomes, witness_state.head) == (
-        written.checkpoint,
-        (REVOKED, NEW),
-        head,
-    )
+    assert witness_state.checkpoint == written.checkpoint
+    assert witness_state.outcomes == (REVOKED, NEW)
+    assert witness_state.head == head

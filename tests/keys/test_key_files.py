@@ -54,7 +54,8 @@ def test_an_openssh_key_file_signs_without_an_ssh_agent(tmp_path: Path, kind: st
 def test_a_passphrase_prompt_allows_three_attempts_and_a_passphrase_file_must_be_private(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    source, typed = make_key(tmp_path / "key", passphrase="secret"), [b"a", b"", b"secret", b"a", b"b", b"c"]
+    source = make_key(tmp_path / "key", passphrase="secret")
+    typed = [b"a", b"", b"secret", b"a", b"b", b"c"]
     monkeypatch.setattr(key_loader, "read_passphrase", lambda _file, _prompt: typed.pop(0))
     assert unlock_key(source, None).public == read_public_key(source)
     assert code_of(lambda: unlock_key(source, None)) == "key.passphrase"
@@ -77,7 +78,8 @@ def test_a_key_file_that_other_users_can_access_is_refused(tmp_path: Path, mode:
 
 @pytest.mark.slow
 def test_a_key_file_whose_public_key_does_not_match_its_private_key_is_refused(tmp_path: Path) -> None:
-    file, other = tmp_path / "key", create_key_file(str(tmp_path / "other"), None)
+    file = tmp_path / "key"
+    other = create_key_file(str(tmp_path / "other"), None)
     made = create_key_file(str(file), b"secret")
     file.write_bytes(file.read_bytes().replace(made.public.to_pem(), other.public.to_pem()))
     assert code_of(lambda: open_key(str(file), lambda: b"secret")) == "key.unusable"

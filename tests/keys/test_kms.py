@@ -180,4 +180,5 @@ def test_a_worker_for_untrusted_input_inherits_no_credentials_from_the_environme
     for variable in *logins, "SSH_AUTH_SOCK", "QUORUMSEAL_TOKEN", "ACTIONS_ID_TOKEN_REQUEST_TOKEN":
         monkeypatch.setenv(variable, TOKEN)
     seen = run_worker("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()
-    assert ("PYTHONPATH" in seen, TOKEN in seen) == (True, False)
+    assert "PYTHONPATH" in seen
+    assert TOKEN not in seen

@@ -44,7 +44,8 @@ class Check(NamedTuple):
 
 def instrument(path: str, source: str) -> tuple[str, list[Check]]:
     """Return the source with a probe around each check, and the checks."""
-    instrumenter, tree = _Instrumenter(path), ast.parse(source)
+    instrumenter = _Instrumenter(path)
+    tree = ast.parse(source)
     instrumenter.visit(tree)
     if not instrumenter.checks:
         return source, []

@@ -85,7 +85,9 @@ class Campaign:
     """Finds a test for each check that fails when the check is deleted."""
 
     def __init__(self, worker: Worker, copy: Path, checks: Sequence[Check], cache_file: Path) -> None:
-        self._worker, self._checks, self._cache_file = worker, checks, cache_file
+        self._worker = worker
+        self._checks = checks
+        self._cache_file = cache_file
         self._cache = Cache(**json.loads(cache_file.read_text())) if cache_file.exists() else Cache()
         paths = {check.path for check in checks} | {_file_of(test) for test in worker.tests}
         self._versions = {path: hashlib.sha256((copy / path).read_bytes()).hexdigest()[:16] for path in paths}
@@ -182,7 +184,8 @@ def make_instrumented_copy(project: Path, copy: Path, packages: tuple[str, ...])
     paths = list_project_files(project)
     checks: list[Check] = []
     for path in paths:
-        content, target = (project / path).read_bytes(), copy / path
+        content = (project / path).read_bytes()
+        target = copy / path
         if path.startswith(packages) and path.endswith(".py"):
             source, found = instrument(path, content.decode())
             content = source.encode()
@@ -217,7 +220,9 @@ def main() -> int:
     parser.add_argument("--fresh", action="store_true", help="discard the results of earlier runs")
     options = parser.parse_args()
     directory = PROJECT / "build" / "mutation"
-    copy, cache_file, log = directory / "project", directory / "cache.json", directory / "pytest.log"
+    copy = directory / "project"
+    cache_file = directory / "cache.json"
+    log = directory / "pytest.log"
     if options.fresh:
         cache_file.unlink(missing_ok=True)
     checks = make_instrumented_copy(PROJECT, copy, PACKAGES)

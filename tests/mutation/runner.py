@@ -28,8 +28,10 @@ from quorumseal.errors import QuorumsealError
 from tests.mutation.mutants import Mutant, find_mutants
 
 PROJECT: Final = Path(__file__).parents[2]
-SAMPLE, MAX_PROCESSOR_SECONDS = 40, 30
-MIN_KILLED, MIN_KILLED_OF_SAMPLE = 0.95, 0.85
+SAMPLE = 40
+MAX_PROCESSOR_SECONDS = 30
+MIN_KILLED = 0.95
+MIN_KILLED_OF_SAMPLE = 0.85
 """The required share of killed mutants. A sample has a lower limit, because its result varies by chance."""
 
 
@@ -52,7 +54,8 @@ def _parametrized_arguments(test: object) -> list[dict[str, object]]:
         if marker.name == "parametrize":
             names, rows = marker.args
             if isinstance(names, str):
-                names, rows = [names], [[value] for value in rows]
+                names = [names]
+                rows = [[value] for value in rows]
             calls = [call | dict(zip(names, row, strict=True)) for call in calls for row in rows]
     return calls
 

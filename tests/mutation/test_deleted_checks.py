@@ -143,7 +143,8 @@ def test_broken():
 
 @pytest.mark.slow
 def test_only_a_repeatable_failure_of_a_passing_test_catches_a_check(tmp_path: Path) -> None:
-    project, copy = tmp_path / "project", tmp_path / "copy"
+    project = tmp_path / "project"
+    copy = tmp_path / "copy"
     (project / "sample").mkdir(parents=True)
     (project / "sample/rules.py").write_text(SAMPLE_MODULE)
     (project / "test_rules.py").write_text(SAMPLE_TESTS)

@@ -49,7 +49,8 @@ class Worker:
     """The connection to the pytest process."""
 
     def __init__(self, connection: TextIO, log: Path) -> None:
-        self._connection, self._log = connection, log
+        self._connection = connection
+        self._log = log
         self.tests: list[str] = self._receive()
 
     def run(self, tests: Sequence[str], *, deleted: str = "", timeout: float) -> list[Result]:

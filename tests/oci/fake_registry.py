@@ -54,7 +54,8 @@ class FakeRegistry:
 
     def answer(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
         """Answer a request."""
-        url, authorization = urlsplit(target), headers.get("Authorization", "")
+        url = urlsplit(target)
+        authorization = headers.get("Authorization", "")
         self.heard.append((f"{method} {target}", authorization))
         if lie := self.lies.get(f"{method} {url.path}"):
             return lie
@@ -63,7 +64,8 @@ class FakeRegistry:
         place = _PLACE.fullmatch(url.path)
         if place is None:
             return Reply(200 if url.path == "/v2/" else 404)
-        name, wanted = place["name"], place["wanted"]
+        name = place["name"]
+        wanted = place["wanted"]
         match method, place["kind"]:
             case "GET" | "HEAD", "manifests" if found := self.manifests.get((name, wanted)):
                 return Reply(body=found.data, headers={"Content-Type": found.media_type})
@@ -83,7 +85,8 @@ class FakeRegistry:
                 if not self.deletes:
                     return Reply(405)
                 kept = {at: manifest for at, manifest in self.manifests.items() if manifest.digest != wanted}
-                gone, self.manifests = len(kept) < len(self.manifests), kept
+                gone = len(kept) < len(self.manifests)
+                self.manifests = kept
                 return Reply(202 if gone else 404)
             case "GET", "referrers" if self.lists_referrers:
                 kinds = parse_qs(url.query).get("artifactType", [])

@@ -24,7 +24,8 @@ class ImageHarness:
     """Releases images in a fake registry. The harness's directory contains the consumer's trust file."""
 
     def __init__(self, registry: FakeRegistry, directory: Path) -> None:
-        self.registry, self.directory = registry, directory
+        self.registry = registry
+        self.directory = directory
         self.org = InMemoryOrg(at=now() - 60 * MINUTE)
         self.releases: dict[str, Request] = {}
         (directory / "trust.json").write_text(trust_text(self.org.trust))

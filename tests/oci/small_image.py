@@ -58,7 +58,9 @@ def small_image(
 
     Without ``layers``, its only one holds no files.
     """
-    blobs, manifests, entries = list[bytes](), list[FetchedManifest](), list[dict[str, Any]]()
+    blobs = list[bytes]()
+    manifests = list[FetchedManifest]()
+    entries = list[dict[str, Any]]()
     for name in platforms:
         system, _, architecture = name.partition("/")
         platform = {"os": system, "architecture": architecture}

@@ -41,7 +41,8 @@ def with_attestation_as_artifact() -> ImageDraft:
 
 @pytest.mark.parametrize("attack", ATTACKS)
 def test_an_image_that_runtimes_read_differently_is_refused(attack: str) -> None:
-    draft, (change, reason) = with_attestation_as_artifact(), ATTACKS[attack]
+    draft = with_attestation_as_artifact()
+    (change, reason) = ATTACKS[attack]
     change(draft)
     with pytest.raises(ImageError, match=reason):
         read(draft)

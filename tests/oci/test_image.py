@@ -44,7 +44,8 @@ def test_an_image_for_one_platform_has_one_digest(registry: FakeRegistry) -> Non
     image = inspect_image(registry.repository(), made.manifests[0].digest)
     assert not image.is_index
     (only,) = requested_image(read_reference("acme.example/widget"), image).subjects
-    assert (only.name, digest_text(only)) == ("widget", image.digest)
+    assert only.name == "widget"
+    assert digest_text(only) == image.digest
 
 
 def test_build_attestations_in_an_index_are_not_listed_as_platforms(registry: FakeRegistry) -> None:
@@ -65,7 +66,8 @@ def test_build_attestations_in_an_index_are_not_listed_as_platforms(registry: Fa
 
 def test_platforms_that_differ_only_in_variant_or_os_version_are_distinct(registry: FakeRegistry) -> None:
     """Old builders put the variant only in the index, and Windows images differ by OS version."""
-    arm, windows = small_image(platforms=["linux/arm"]), small_image(platforms=["windows/amd64"])
+    arm = small_image(platforms=["linux/arm"])
+    windows = small_image(platforms=["windows/amd64"])
     listed = []
     for made, name, last in ((arm, "variant", ("v6", "v7")), (windows, "os.version", ("10.0.1", "10.0.2"))):
         made.place(registry, "part")
@@ -81,10 +83,8 @@ def test_platforms_that_differ_only_in_variant_or_os_version_are_distinct(regist
 
 
 def test_the_changes_of_an_image_are_described(registry: FakeRegistry) -> None:
-    before, now = (
-        small_image(),
-        small_image("1.1", platforms=["linux/amd64"], config={"config": {"User": "0"}}),
-    )
+    before = small_image()
+    now = small_image("1.1", platforms=["linux/amd64"], config={"config": {"User": "0"}})
     before.place(registry, "1.0")
     now.place(registry, "1.1")
     old, new = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))

@@ -25,7 +25,9 @@ def test_image_references_are_parsed_with_dockers_defaults(
     text: str, host: str, repository: str, wanted: str
 ) -> None:
     found = read_reference(text)
-    assert (found.host, found.repository, found.tag_or_digest) == (host, repository, wanted)
+    assert found.host == host
+    assert found.repository == repository
+    assert found.tag_or_digest == wanted
     assert read_reference(str(found)) == found
 
 

@@ -74,7 +74,9 @@ def test_adding_a_signature_keeps_the_existing_signatures(registry: FakeRegistry
 def test_only_attachments_and_signatures_with_matching_annotations_are_removed(
     registry: FakeRegistry,
 ) -> None:
-    repository, mine, other = registry.repository(), {"of": "one"}, {"of": "another"}
+    repository = registry.repository()
+    mine = {"of": "one"}
+    other = {"of": "another"}
     for data, said in ((b"one", mine), (b"two", other)):
         push_attachment(repository, IMAGE, KIND, data, annotations=said)
         add_signature(repository, IMAGE, KIND, b"the same", said)

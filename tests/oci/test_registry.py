@@ -99,7 +99,8 @@ def test_a_registry_that_is_down_slow_or_failing_is_reported_as_unreachable(regi
 def test_a_redirect_is_followed_without_forwarding_credentials(
     registry: FakeRegistry, elsewhere: FakeRegistry
 ) -> None:
-    registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
+    registry.wants = BASIC
+    registry.challenge = 'Basic realm="widget"'
     registry.lies[BLOB] = Reply(307, headers={"Location": f"http://{elsewhere.host}/store?key=a%2Fb"})
     elsewhere.lies["GET /store"] = Reply(body=DATA)
     repository = _logged_in(registry)
@@ -161,7 +162,8 @@ def test_a_local_registry_cannot_redirect_to_plain_http_or_link_local_addresses(
 def test_basic_credentials_are_sent_only_after_a_challenge_and_wrong_ones_are_reported(
     registry: FakeRegistry,
 ) -> None:
-    registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
+    registry.wants = BASIC
+    registry.challenge = 'Basic realm="widget"'
     assert _logged_in(registry).fetch_manifest("1.0").digest == small_image().digest
     assert [authorization for _, authorization in registry.heard] == ["", BASIC]
     for credentials in (None, RegistryCredentials(user="alice", password="wrong")):
@@ -172,7 +174,8 @@ def test_basic_credentials_are_sent_only_after_a_challenge_and_wrong_ones_are_re
 @pytest.mark.parametrize("name", ["token", "access_token"])
 def test_a_bearer_token_is_requested_with_both_pull_and_push_scope(registry: FakeRegistry, name: str) -> None:
     challenge = f'Bearer realm="http://{registry.host}/token",service="acme",scope="repository:widget:pull"'
-    registry.wants, registry.challenge = "Bearer t0ken", challenge
+    registry.wants = "Bearer t0ken"
+    registry.challenge = challenge
     registry.lies["GET /token"] = Reply(body=json.dumps({name: "t0ken"}).encode())
     _logged_in(registry).fetch_manifest("1.0")
     _logged_in(registry, None).fetch_manifest("1.0")
@@ -200,7 +203,8 @@ def test_a_malformed_token_is_refused(registry: FakeRegistry, answer: Reply) -> 
 
 
 def test_an_unknown_authentication_challenge_is_a_login_error(registry: FakeRegistry) -> None:
-    registry.wants, registry.challenge = "Negotiate x", "Negotiate"
+    registry.wants = "Negotiate x"
+    registry.challenge = "Negotiate"
     with refuses("image.login"):
         _logged_in(registry).fetch_manifest("1.0")
 

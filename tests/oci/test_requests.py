@@ -25,7 +25,8 @@ def allow_registry(people: CliOrg, registry: FakeRegistry) -> None:
 def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_command(
     people: CliOrg, registry: FakeRegistry
 ) -> None:
-    made, address = small_image(), f"{registry.host}/widget:1.0"
+    made = small_image()
+    address = f"{registry.host}/widget:1.0"
     made.place(registry, "1.0")
     assert address in people.run("rita", f"request widget@1.0 --image {address} --yes").text
     names = [subject.name for subject in people.ceremony_states()[0].request.artifacts]
@@ -90,7 +91,8 @@ def test_requesting_an_unknown_malformed_or_duplicate_image_is_refused(
     people: CliOrg, registry: FakeRegistry
 ) -> None:
     small_image().place(registry, "1.0")
-    start, image = "request widget@1.0 --yes --image", f"{registry.host}/widget"
+    start = "request widget@1.0 --yes --image"
+    image = f"{registry.host}/widget"
     assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
     assert people.refused("rita", f"{start} Widget", exit_code=2).code == "image.reference"
     assert (
@@ -102,7 +104,8 @@ def test_requesting_an_unknown_malformed_or_duplicate_image_is_refused(
 def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: FakeRegistry) -> None:
     (described,) = describe([ImageQuery(address=f"{registry.host}/widget:1.0", registries=())])
     assert described.failure is not None
-    assert (described.failure.code, registry.heard) == ("image.not_allowed", [])
+    assert described.failure.code == "image.not_allowed"
+    assert registry.heard == []
 
 
 def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(

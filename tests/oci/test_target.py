@@ -39,9 +39,13 @@ class Publisher:
     def __init__(
         self, site: ImageHarness, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
     ) -> None:
-        self.site, self.registry, self.error = site, site.registry, ""
-        self._monkeypatch, self._capsys = monkeypatch, capsys
-        staging, location = f"{self.registry.host}/{STAGING}", f"oci:{self.registry.host}/widget"
+        self.site = site
+        self.registry = site.registry
+        self.error = ""
+        self._monkeypatch = monkeypatch
+        self._capsys = capsys
+        staging = f"{self.registry.host}/{STAGING}"
+        location = f"oci:{self.registry.host}/widget"
         image_target = Target(name="image", product="widget", files=(), staging=staging, location=location)
         site.change_policy(notes=replace(SETTINGS, targets=(image_target,)).to_json())
 
@@ -72,7 +76,8 @@ class Publisher:
 
     def sign(self, request: Request, label: str = "release", version: str = "1.0") -> bytes:
         """Write a key's signatures of a request to where the command looks for those of ``version``."""
-        key, policy = secret(label), self.site.org.ceremony_state_of(request).policy
+        key = secret(label)
+        policy = self.site.org.ceremony_state_of(request).policy
         signatures = {
             message: key.sign(message) for message in messages_of("acme", request, policy, key.public)
         }
@@ -91,7 +96,8 @@ class Publisher:
 
         No individual approval is ever attached, so the tag for attestations must stay empty.
         """
-        repository, digest = self.registry.repository(), digest_text(request.artifacts[0])
+        repository = self.registry.repository()
+        digest = digest_text(request.artifacts[0])
         tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
         kinds = (len([*fetch_attachments(repository, digest, kind)]) for kind in (BUNDLE_TYPE, BUNDLE))
         return (*kinds, *(len(manifest.read()["layers"]) if manifest else 0 for manifest in tags))
@@ -109,19 +115,25 @@ def test_a_withdrawal_removes_everything_attached_for_its_release_and_nothing_el
     publisher: Publisher, lists_referrers: bool
 ) -> None:
     publisher.registry.lists_referrers = lists_referrers
-    first, second = publisher.signed_release("1.0"), publisher.signed_release("1.1")
-    assert (publisher.run("1.0"), publisher.run("1.1")) == (0, 0)
+    first = publisher.signed_release("1.0")
+    second = publisher.signed_release("1.1")
+    assert publisher.run("1.0") == 0
+    assert publisher.run("1.1") == 0
     assert publisher.attached(first) == (1, 1, 0, 1)
     publisher.site.commit("1.0", first.artifacts, Action.REVOKE)
-    assert (publisher.run("1.0", "--withdraw"), publisher.run("1.0", "--withdraw")) == (0, 0)
-    assert (publisher.attached(first), publisher.attached(second)) == ((0, 0, 0, 0), (1, 1, 0, 1))
-    assert (publisher.run("1.0"), publisher.attached(first)) == (1, (0, 0, 0, 0))
+    assert publisher.run("1.0", "--withdraw") == 0
+    assert publisher.run("1.0", "--withdraw") == 0
+    assert publisher.attached(first) == (0, 0, 0, 0)
+    assert publisher.attached(second) == (1, 1, 0, 1)
+    assert publisher.run("1.0") == 1
+    assert publisher.attached(first) == (0, 0, 0, 0)
     assert "release.revoked" in publisher.error
 
 
 def test_only_the_approved_digests_are_read_from_staging(publisher: Publisher) -> None:
     """After the approval, an attacker moves the tag and attaches a forged signature in staging."""
-    request, image = publisher.release(), small_image("1.0")
+    request = publisher.release()
+    image = small_image("1.0")
     publisher.site.push("candidate", "backdoor", STAGING)
     push_attachment(publisher.registry.repository(STAGING), image.digest, BUNDLE, b"forged")
     assert publisher.run() == 0
@@ -133,13 +145,15 @@ def test_only_the_approved_digests_are_read_from_staging(publisher: Publisher) -
     }
     assert {method for method, _ in heard} == {"GET"}
     assert {path.rpartition("/")[2] for _, path in heard} <= approved
-    assert (publisher.manifests["1.0"], publisher.attached(request)) == (image.digest, (1, 0, 0, 0))
+    assert publisher.manifests["1.0"] == image.digest
+    assert publisher.attached(request) == (1, 0, 0, 0)
 
 
 @pytest.mark.parametrize("part", ["index", "manifest", "layer"])
 def test_other_bytes_from_staging_are_never_uploaded(publisher: Publisher, part: str) -> None:
     publisher.release()
-    image, evil = small_image("1.0"), small_image("6.6")
+    image = small_image("1.0")
+    evil = small_image("6.6")
     path, body, media_type = {
         "index": (f"manifests/{image.digest}", evil.index.data, evil.index.media_type),
         "manifest": (f"manifests/{image.manifests[0].digest}", evil.manifests[0].data, evil.index.media_type),
@@ -182,20 +196,23 @@ def test_a_requester_cannot_direct_the_publisher_to_another_host_or_repository(
         uri = "oci://" + address.format(host=publisher.registry.host, other=other.host, staging=STAGING)
         publisher.site.commit("1.0", tuple(replace(artifact, uri=uri) for artifact in artifacts))
         assert publisher.run() == 65
-        assert (publisher.registry.heard, other.heard) == ([], [])
+        assert publisher.registry.heard == []
+        assert other.heard == []
 
 
 def test_a_further_image_from_another_host_is_neither_read_nor_delivered(publisher: Publisher) -> None:
     with small_registry() as other:
         extra = replace(publisher.site.push("1", name="extra")[0], uri=f"oci://{other.host}/extra:1")
         publisher.site.commit("1.0", (extra, *publisher.site.push("1.0", name=STAGING)))
-        assert (publisher.run(), other.heard) == (0, [])
+        assert publisher.run() == 0
+        assert other.heard == []
     assert digest_text(extra) not in publisher.manifests
 
 
 def test_the_policy_and_the_command_must_name_the_same_destination(publisher: Publisher) -> None:
     publisher.release()
-    assert (publisher.run(name="gadget"), publisher.registry.heard) == (65, [])
+    assert publisher.run(name="gadget") == 65
+    assert publisher.registry.heard == []
     assert "has 0 images" in publisher.error
 
 
@@ -204,7 +221,8 @@ def test_a_release_with_two_images_for_one_tag_is_refused(publisher: Publisher) 
         replace(subject, name=f"z/{subject.name}") for subject in publisher.site.push("b", name=STAGING)
     )
     publisher.site.commit("1.0", (*publisher.site.push("a", name=STAGING), *second))
-    assert (publisher.run(), publisher.registry.heard) == (65, [])
+    assert publisher.run() == 65
+    assert publisher.registry.heard == []
     assert "has 2 images" in publisher.error
 
 
@@ -212,13 +230,15 @@ def test_a_release_with_two_images_for_one_tag_is_refused(publisher: Publisher) 
 def test_a_digest_that_a_request_falsely_lists_as_a_platform_is_not_signed(
     publisher: Publisher, is_in_destination: bool
 ) -> None:
-    artifacts, evil = publisher.site.push("1.0", name=STAGING), publisher.site.push("evil")[0]
+    artifacts = publisher.site.push("1.0", name=STAGING)
+    evil = publisher.site.push("evil")[0]
     if is_in_destination:
         publisher.site.push("1.0")
     hidden = Subject(name=f"{STAGING}/z", digest=evil.digest, uri=artifacts[0].uri)
     publisher.site.commit("1.0", (*artifacts, hidden))
     before = publisher.manifests
-    assert (publisher.run(), publisher.manifests) == (1, before)
+    assert publisher.run() == 1
+    assert publisher.manifests == before
     assert "other platforms" in publisher.error
 
 
@@ -229,7 +249,8 @@ def test_a_registry_cannot_send_the_publisher_or_its_login_to_another_internal_h
     with small_registry() as internal:
         redirect = Reply(302, headers={"Location": f"http://{internal.host}/admin"})
         publisher.registry.lies[f"GET /v2/{STAGING}/manifests/{digest_text(request.artifacts[0])}"] = redirect
-        assert (publisher.run(), internal.heard) == (1, [])
+        assert publisher.run() == 1
+        assert internal.heard == []
         assert f"--allow http://{internal.host}" in publisher.error
         publisher.run("1.0", "--allow", f"http://{internal.host}")
         assert internal.heard == [("GET /admin", "")]
@@ -239,11 +260,14 @@ def test_a_retry_completes_a_delivery_and_no_tag_exists_before_the_proofs(publis
     request = publisher.signed_release()
     tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
     publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(503)
-    assert (publisher.run(), "1.0" in publisher.manifests) == (1, False)
+    assert publisher.run() == 1
+    assert "1.0" not in publisher.manifests
     publisher.registry.lies = {}
     assert publisher.run() == 0
     delivered = publisher.manifests
-    assert (publisher.run(), publisher.manifests, publisher.attached(request)) == (0, delivered, (1, 1, 0, 1))
+    assert publisher.run() == 0
+    assert publisher.manifests == delivered
+    assert publisher.attached(request) == (1, 1, 0, 1)
 
 
 def test_a_tag_that_still_has_another_image_does_not_count_as_delivered(publisher: Publisher) -> None:
@@ -255,16 +279,20 @@ def test_a_tag_that_still_has_another_image_does_not_count_as_delivered(publishe
 
 
 def test_a_withdrawal_fails_until_the_registry_has_really_deleted_the_signature(publisher: Publisher) -> None:
-    request, registry = publisher.signed_release(), publisher.registry
+    request = publisher.signed_release()
+    registry = publisher.registry
     publisher.run()
     for status in (503, 522, 408, 403):  # None of these means that the registry has no referrers API.
         registry.lies[f"GET /v2/widget/referrers/{digest_text(request.artifacts[0])}"] = Reply(status)
         assert publisher.run("1.0", "--withdraw") == 1
-    registry.lies, registry.deletes = {}, False
-    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (1, 1, 0, 0))
+    registry.lies = {}
+    registry.deletes = False
+    assert publisher.run("1.0", "--withdraw") == 1
+    assert publisher.attached(request) == (1, 1, 0, 0)
     assert "did not delete" in publisher.error
     registry.deletes = True
-    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
+    assert publisher.run("1.0", "--withdraw") == 0
+    assert publisher.attached(request) == (0, 0, 0, 0)
 
 
 def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(publisher: Publisher) -> None:
@@ -272,7 +300,8 @@ def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(pub
     publisher.run()
     tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
     publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(400)
-    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (0, 0, 0, 1))
+    assert publisher.run("1.0", "--withdraw") == 1
+    assert publisher.attached(request) == (0, 0, 0, 1)
     assert "status 400" in publisher.error
 
 
@@ -281,7 +310,8 @@ def test_a_break_glass_image_gets_no_approvals_that_other_tools_would_accept_for
 ) -> None:
     publisher.site.change_policy(release_keys=listing())
     request = publisher.release(action=Action.BREAK_GLASS)
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 0, 0, 0))
+    assert publisher.run() == 0
+    assert publisher.attached(request) == (1, 0, 0, 0)
 
 
 def test_nothing_is_delivered_without_the_listed_keys_signatures_of_this_release(
@@ -290,17 +320,22 @@ def test_nothing_is_delivered_without_the_listed_keys_signatures_of_this_release
     publisher.site.change_policy(release_keys=listing())
     request = publisher.release()
     same_image = publisher.site.commit("1.1", request.artifacts)
-    assert (publisher.run(), publisher.manifests) == (1, {})
+    assert publisher.run() == 1
+    assert publisher.manifests == {}
     for signed, label in ((request, "dropped"), (same_image, "release")):
         publisher.sign(signed, label)
-        assert (publisher.run(), publisher.manifests) == (1, {})
+        assert publisher.run() == 1
+        assert publisher.manifests == {}
         assert "image.unsigned" in publisher.error
     for content in (b"{", b"{}", write_file(SignResponse(signatures=()))):
         Path("widget@1.0.signatures/raw-signatures.json").write_bytes(content)
-        assert (publisher.run(), publisher.manifests) == (1, {})
+        assert publisher.run() == 1
+        assert publisher.manifests == {}
     publisher.sign(request)
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
-    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
+    assert publisher.run() == 0
+    assert publisher.attached(request) == (1, 1, 0, 1)
+    assert publisher.run("1.0", "--withdraw") == 0
+    assert publisher.attached(request) == (0, 0, 0, 0)
 
 
 def test_signatures_name_the_destination_and_ignore_payloads_that_the_coordinator_injects(
@@ -316,7 +351,8 @@ def test_signatures_name_the_destination_and_ignore_payloads_that_the_coordinato
     }
     signature |= {"payload": "injected", "digest": digest_of(b"another image")}
     Path("widget@1.0.signatures/images.json").write_text(json.dumps(document))
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
+    assert publisher.run() == 0
+    assert publisher.attached(request) == (1, 1, 0, 1)
     assert {payload.encode(), b"injected"} & {*publisher.registry.blobs.values()} == {payload.encode()}
 
 
@@ -328,13 +364,15 @@ def test_running_the_command_again_adds_the_signatures_of_a_new_release_key(publ
     publisher.registry.manifests = {
         place: manifest for place, manifest in publisher.registry.manifests.items() if place[0] != STAGING
     }
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
+    assert publisher.run() == 0
+    assert publisher.attached(request) == (1, 1, 0, 1)
 
 
 def test_a_product_without_a_release_key_needs_no_signatures(publisher: Publisher) -> None:
     publisher.site.change_policy(release_keys=listing(products="gadget"))
     request = publisher.release()
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 0, 0, 0))
+    assert publisher.run() == 0
+    assert publisher.attached(request) == (1, 0, 0, 0)
 
 
 def test_verify_expects_the_name_of_the_destination_and_not_that_of_staging(publisher: Publisher) -> None:
@@ -352,7 +390,8 @@ def test_a_version_cannot_take_over_a_tag_that_has_another_purpose(
     publisher.site.push("stable", "0.9")
     before = publisher.manifests
     publisher.release(version)
-    assert (publisher.run(version), publisher.manifests) == (65, before)
+    assert publisher.run(version) == 65
+    assert publisher.manifests == before
     assert "image.tag_taken" in publisher.error
 
 
@@ -368,4 +407,5 @@ def test_a_version_tag_moves_only_away_from_an_image_that_was_revoked_as_that_ve
     publisher.site.push("1.0", "unrelated")
     assert publisher.run() == 65
     publisher.site.push("1.0", "1.0")
-    assert (publisher.run(), publisher.manifests["1.0"]) == (0, small_image("fixed").digest)
+    assert publisher.run() == 0
+    assert publisher.manifests["1.0"] == small_image("fixed").digest

@@ -96,7 +96,8 @@ def test_a_manifest_that_was_approved_as_a_file_never_passes_as_an_image(
 def test_a_revocation_applies_to_an_image_by_version_or_by_a_shared_platform_digest(
     site: ImageHarness, verify: Verify
 ) -> None:
-    first, second = site.push("1.0"), site.push("1.1")
+    first = site.push("1.0")
+    second = site.push("1.1")
     site.commit("1.0", first)
     site.commit("1.1", (second[0], replace(first[1], uri=second[0].uri)))
     site.attach_bundles()

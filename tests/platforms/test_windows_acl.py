@@ -7,9 +7,16 @@ import pytest
 
 from quorumseal.platforms.windows_acl import find_fix, read_access, read_sid
 
-BOB, EVE = "S-1-5-21-1-2-4000000000-1001", "S-1-5-21-1-2-4000000000-1002"
-SYSTEM, ADMINISTRATORS, USERS, EVERYONE = "S-1-5-18", "S-1-5-32-544", "S-1-5-32-545", "S-1-1-0"
-ALLOW, DENY, ALLOW_OBJECT, ALLOW_IF = 0, 1, 5, 9
+BOB = "S-1-5-21-1-2-4000000000-1001"
+EVE = "S-1-5-21-1-2-4000000000-1002"
+SYSTEM = "S-1-5-18"
+ADMINISTRATORS = "S-1-5-32-544"
+USERS = "S-1-5-32-545"
+EVERYONE = "S-1-1-0"
+ALLOW = 0
+DENY = 1
+ALLOW_OBJECT = 5
+ALLOW_IF = 9
 
 
 def sid(text: str) -> bytes:

@@ -25,7 +25,8 @@ from tests.policy.harness import (
 
 def with_keys(org: InMemoryOrg, labels: str) -> Proposal:
     """Draft a change that gives each labeled key to its owner as their only signing key."""
-    state, keyring = org.state, keyring_of(org.state.policy)
+    state = org.state
+    keyring = keyring_of(org.state.policy)
     signing = {**keyring.signing, **{owner(label): (key(label),) for label in labels.split()}}
     base = DraftBase(root=state.root, history=state.policy.lineage, seen=state.witness_state.head)
     return draft(

@@ -53,8 +53,10 @@ def test_default_quorums_can_be_met_for_each_team_whoever_the_requester_is(
 ) -> None:
     first, policy = founded(suggested(roles))
     assert [quorum_text(rule.quorum) for rule in policy.rules] == [release, revoke, break_glass, ANY_TWO]
-    assert (policy.rules[0].requester_counts, first.quorum[0].threshold) == (requester_counts, root)
-    assert (policy.log.threshold, policy.rules[1].veto) == (1, frozenset())
+    assert policy.rules[0].requester_counts == requester_counts
+    assert first.quorum[0].threshold == root
+    assert policy.log.threshold == 1
+    assert policy.rules[1].veto == frozenset()
     assert not any("too few" in text.lower() for text in notice_texts(find_warnings(first, policy, at=START)))
 
 
@@ -188,7 +190,8 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         "the log. This prevents the coordinator from rewriting the log unnoticed."
     )
     people, (label, machine), *rest = describe_policy(root, policy)
-    assert (label, machine.partition(" sha256:")[0]) == ("Machine signer", "ci (managers)")
+    assert label == "Machine signer"
+    assert machine.partition(" sha256:")[0] == "ci (managers)"
     assert [people, *rest] == [
         ("People", f"alice (engineering), bob (engineering), carol (security), dan (security), {others}"),
         ("Products", "gadget and widget"),

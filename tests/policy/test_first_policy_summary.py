@@ -120,7 +120,8 @@ def test_the_summary_for_twelve_people_names_everyone_and_their_own_defaults_in_
 ) -> None:
     monkeypatch.setattr(layout, "PLAIN_WIDTH", 79)
     proposal = default_proposal(TWELVE, PolicySettings())
-    rows, root = dict(summary(proposal)), proposal.root
+    rows = dict(summary(proposal))
+    root = proposal.root
     assert rows["People"].startswith("alice, person2, person5, person8 (engineering); person0, person3,")
     assert "not counting the requester" in rows["Releases"]
     assert "needs 1 approval each from engineering and security." in rows["Break-glass"]
@@ -150,7 +151,8 @@ def test_every_setting_has_a_case_in_which_it_differs() -> None:
 )
 def test_a_coordinator_cannot_hide_a_setting_in_the_first_policy(name: str, value: Any) -> None:
     honest = default_proposal(THREE, PIPELINE)
-    shown, notes = summary(honest), replace(require_settings(honest.policy), **{name: value}).to_json()
+    shown = summary(honest)
+    notes = replace(require_settings(honest.policy), **{name: value}).to_json()
     if name in ("agents", "unblocks", "threshold_keys", "shipped", "seal", "blocks", "discarded"):
         with pytest.raises(QuorumsealError):
             summary(with_policy(honest, notes=notes))
@@ -182,7 +184,9 @@ def test_a_missing_rule_is_shown() -> None:
 @pytest.mark.exploration
 def test_a_coordinator_cannot_hide_a_change_to_any_field_of_a_default_policy() -> None:
     honest = default_proposal(THREE, PIPELINE)
-    shown, unseen, seen = summary(honest), set[str](), set[str]()
+    shown = summary(honest)
+    unseen = set[str]()
+    seen = set[str]()
     for path, proposal in mutated(honest):
         with suppress(QuorumsealError):
             (unseen if summary(proposal) == shown else seen).add(path)

@@ -58,7 +58,8 @@ def test_listed_keys_can_gain_second_keys_without_a_warning() -> None:
 
 @pytest.mark.parametrize("signing", [hybrid("dan"), hybrid("dan/2"), key("dan/2")])
 def test_a_classical_key_alone_does_not_confirm_a_hybrid_key(signing: Key) -> None:
-    org, forged = org_from_file(), dans(signing, hybrid("dan/2/witness"), key("dan"))
+    org = org_from_file()
+    forged = dans(signing, hybrid("dan/2/witness"), key("dan"))
     assert UNCONFIRMED in error_of(lambda: draft_edit(org, forged, is_unattended=True))
     compared = replies("dan", *forged.keys)
     proposal = draft_edit(org, forged, is_unattended=True, confirmed=compared)
@@ -66,8 +67,10 @@ def test_a_classical_key_alone_does_not_confirm_a_hybrid_key(signing: Key) -> No
 
 
 def test_the_fingerprint_of_a_classical_key_does_not_confirm_the_agent() -> None:
-    org, forged = org_from_file(), enrollment("eve", agent_key=hybrid("eve/witness"))
-    compared, add = replies("eve", key("eve")), {"eve": names("")}
+    org = org_from_file()
+    forged = enrollment("eve", agent_key=hybrid("eve/witness"))
+    compared = replies("eve", key("eve"))
+    add = {"eve": names("")}
     assert "does not cover all" in error_of(
         lambda: draft_edit(org, forged, add=add, is_unattended=True, confirmed=compared)
     )
@@ -92,7 +95,8 @@ def test_a_listed_hybrid_key_confirms_its_successor() -> None:
 
 
 def test_a_hardware_key_returns_with_a_new_second_key_but_never_with_the_old_one() -> None:
-    org, add = upgraded_org(), {"dan": names("")}
+    org = upgraded_org()
+    add = {"dan": names("")}
     apply_edit(org, replace(dans(hybrid("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
     again = dans(hybrid("dan", "new"), hybrid("dan/2/witness"), key("dan/invitation"))
     assert UNCONFIRMED in error_of(lambda: draft_edit(org, again, add=add, is_unattended=True))

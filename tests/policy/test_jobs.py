@@ -34,7 +34,8 @@ ACCOUNT = "rita has the account ID 583231 at github.com."
 
 
 def differences(old: str, new: str) -> list[tuple[str, str, bool]]:
-    was, now = first_proposal(old), first_proposal(new)
+    was = first_proposal(old)
+    now = first_proposal(new)
     assert was.root is not None
     found = compare_policies(was.root, was.policy, was.root, now.policy)
     return [(change.about, change_text(change), change.weakens) for change in found]
@@ -80,7 +81,9 @@ def test_adding_a_ci_job_or_account_is_marked_as_weakening() -> None:
 )
 def test_a_change_to_any_field_of_a_ci_job_or_account_appears_in_the_diff(was: str, now: str) -> None:
     gone, new = differences(WITH, WITH.replace(was, now))
-    assert (gone[1].startswith("Remove a trusted CI "), gone[2], new[2]) == (True, False, True)
+    assert gone[1].startswith("Remove a trusted CI ")
+    assert gone[2] is False
+    assert new[2] is True
 
 
 def test_removing_a_machine_signers_last_ci_job_is_marked_as_weakening() -> None:
@@ -91,7 +94,8 @@ def test_removing_a_machine_signers_last_ci_job_is_marked_as_weakening() -> None
 def test_removing_a_signer_also_removes_their_ci_account() -> None:
     org = org_from_file(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
     apply_edit(org, remove=names("rita"))
-    assert (org.settings.accounts, org.settings.job_machines) == (None, names("ci"))
+    assert org.settings.accounts is None
+    assert org.settings.job_machines == names("ci")
 
 
 @pytest.mark.parametrize(

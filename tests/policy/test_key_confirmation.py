@@ -32,7 +32,8 @@ from tests.policy.harness import (
 )
 
 DIGITS = "00001-00002-00003-00004-00005-00006-00007-00008-00009-00010"
-EVE, ADD_EVE = enrollment("eve"), {"eve": names("security")}
+EVE = enrollment("eve")
+ADD_EVE = {"eve": names("security")}
 FROM_EVE = replies("eve", *EVE.keys)
 
 
@@ -72,7 +73,8 @@ def test_a_reply_does_not_confirm_a_thiefs_signing_key_next_to_the_real_agent_ke
 
 @pytest.mark.parametrize("real", [EVE, enrollment("dan/2", voucher="dan")])
 def test_a_proposer_cannot_make_the_agent_key_the_signing_key(real: Enrollment) -> None:
-    org, swapped = org_from_file(), replace(real, key=real.agent_key, agent_key=real.key)
+    org = org_from_file()
+    swapped = replace(real, key=real.agent_key, agent_key=real.key)
     proposal = draft_edit(org, swapped, add={real.name: names("security")})
     unconfirmed = find_unconfirmed_keys(
         proposal, org.state, org.store, [real], replies(real.name, *real.keys)
@@ -82,9 +84,11 @@ def test_a_proposer_cannot_make_the_agent_key_the_signing_key(real: Enrollment) 
 
 def test_a_new_signers_reply_does_not_confirm_the_agent_key_as_an_offline_key() -> None:
     org = org_from_file()
-    config, agent_key = policy_config_of(org.state.root, org.state.policy), key("eve/witness")
+    config = policy_config_of(org.state.root, org.state.policy)
+    agent_key = key("eve/witness")
     config = replace(config, people={**config.people, **ADD_EVE}, root=config.root | {"eve"})
-    config, without = replace(config, offline_keys={"eve": (agent_key,)}), replace(EVE, agent_key=None)
+    config = replace(config, offline_keys={"eve": (agent_key,)})
+    without = replace(EVE, agent_key=None)
     proposal = draft_change(config, PolicyEditOptions(), [without], context_of(org), at=org.now)
     unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [EVE], FROM_EVE)
     assert agent_key in unconfirmed["eve"]
@@ -93,7 +97,8 @@ def test_a_new_signers_reply_does_not_confirm_the_agent_key_as_an_offline_key() 
 
 
 def test_a_reply_does_not_confirm_the_same_keys_under_another_name() -> None:
-    org, renamed = org_from_file(), replace(EVE, name="mallory")
+    org = org_from_file()
+    renamed = replace(EVE, name="mallory")
     proposal = draft_edit(org, renamed, add={"mallory": names("security")})
     assert "under the name eve" in error_of(lambda: check_replies_listed(proposal, FROM_EVE))
     assert list(find_unconfirmed_keys(proposal, org.state, org.store, [EVE, renamed], FROM_EVE)) == [
@@ -102,7 +107,8 @@ def test_a_reply_does_not_confirm_the_same_keys_under_another_name() -> None:
 
 
 def test_an_old_agent_key_confirms_no_new_signing_key_because_it_has_no_passphrase() -> None:
-    org, reset = org_from_file(), enrollment("dan/2", agent_key=key("dan/witness"))
+    org = org_from_file()
+    reset = enrollment("dan/2", agent_key=key("dan/witness"))
     proposal = draft_edit(org, reset, add={"dan": names("")})
     assert find_unconfirmed_keys(proposal, org.state, org.store, [reset], replies("dan", key("dan/witness")))
     assert not find_unconfirmed_keys(proposal, org.state, org.store, [reset], replies("dan", *reset.keys))
@@ -118,7 +124,8 @@ def test_a_blocked_key_does_not_vouch_for_its_successor() -> None:
 
 
 def test_the_review_hides_the_unconfirmed_fingerprints_and_no_others() -> None:
-    org, phone = org_from_file(), enrollment("pat/phone", agent_key=None)
+    org = org_from_file()
+    phone = enrollment("pat/phone", agent_key=None)
     enrolled = [EVE, phone, enrollment("dan/2", voucher="dan")]
     proposal = draft_edit(org, *enrolled, add={**ADD_EVE, "pat": names("")})
     review = review_change(proposal, context_of(org), at=org.now)
@@ -141,10 +148,8 @@ def test_the_review_hides_the_unconfirmed_fingerprints_and_no_others() -> None:
 
 
 def test_a_valid_key_does_not_vouch_for_a_retired_key() -> None:
-    org, spare = (
-        org_from_file(),
-        enrollment("dan/2", voucher="dan", agent_key=key("dan/witness"), is_spare=True),
-    )
+    org = org_from_file()
+    spare = enrollment("dan/2", voucher="dan", agent_key=key("dan/witness"), is_spare=True)
     with_spare = draft_edit(org, spare)
     apply_edit(org, spare)
     apply_edit(

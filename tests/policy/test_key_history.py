@@ -32,7 +32,9 @@ STEPS: Final = 16
 
 def test_a_key_that_is_dropped_and_listed_again_belongs_to_its_latest_owner() -> None:
     org = org_from_file()
-    usual, shared, own = org.state.policy.signers, key("erin"), key("erin/spare")
+    usual = org.state.policy.signers
+    shared = key("erin")
+    own = key("erin/spare")
     erin = signer("erin erin/spare", "security")
     for added in [erin], [erin], [], [], [replace(erin, name="fred", keys=(shared,))], [], []:
         org.change(signers=(*usual, *added))
@@ -44,7 +46,8 @@ def test_a_key_that_is_dropped_and_listed_again_belongs_to_its_latest_owner() ->
 
 def change_at_random(org: InMemoryOrg, random: Random) -> Iterator[None]:
     """Yield after each policy. Keys move between owners and uses, and get blocked, revoked, and dropped."""
-    signers, agents = org.state.policy.signers, org.settings.agents
+    signers = org.state.policy.signers
+    agents = org.settings.agents
     for step in range(STEPS):
         policy = org.state.policy
         if random.random() < 0.25:
@@ -77,7 +80,8 @@ def change_at_random(org: InMemoryOrg, random: Random) -> Iterator[None]:
 def assert_lookups_match_a_scan(org: InMemoryOrg) -> None:
     """Compare every indexed lookup with the answer from a plain scan that shares no code with it."""
     listed: list[tuple[str, Key]] = []
-    in_roots, in_policies = set[str](), set[str]()
+    in_roots = set[str]()
+    in_policies = set[str]()
     for logged in all_policies(org.store):
         listed += [(member.name, own) for member in logged.root.signers for own in member.keys]
         listed += [(member.name, own) for member in logged.policy.signers for own in member.keys]

@@ -35,7 +35,9 @@ def test_initial_signers_see_every_first_policy_field_except_the_log_key_and_ori
         ]
         return describe_policy(roots[0], proposal.policy), expiry_text(proposal.policy.expires)
 
-    honest, unseen, seen = screen(first_proposal()), set[str](), set[str]()
+    honest = screen(first_proposal())
+    unseen = set[str]()
+    seen = set[str]()
     for path, proposal in mutated(first_proposal()):
         with suppress(QuorumsealError):
             (unseen if screen(proposal) == honest else seen).add(path)
@@ -47,7 +49,8 @@ def test_every_changed_policy_field_is_either_displayed_or_refused() -> None:
     org = org_from_file()
     org.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
     apply_edit(org, revoke=names("dan"))
-    state, honest = org.state, draft_edit(org, renew_root=True)
+    state = org.state
+    honest = draft_edit(org, renew_root=True)
     assert honest.root is not None
 
     def screen(proposal: Proposal) -> list[str]:
@@ -55,7 +58,9 @@ def test_every_changed_policy_field_is_either_displayed_or_refused() -> None:
         changes = compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy)
         return [change_text(change) for change in changes]
 
-    said, unsaid, taken = screen(honest), set[str](), set[str]()
+    said = screen(honest)
+    unsaid = set[str]()
+    taken = set[str]()
     for path, proposal in mutated(honest):
         if screen(proposal) == said:
             unsaid.add(path)

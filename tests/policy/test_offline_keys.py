@@ -107,7 +107,8 @@ def test_stolen_everyday_keys_deceive_only_users_who_pin_the_old_root(org: InMem
 
 
 def test_the_summary_and_the_list_of_keys_name_offline_keys(org: InMemoryOrg) -> None:
-    root, policy = org.state.root, org.state.policy
+    root = org.state.root
+    policy = org.state.policy
     assert "alice, bob, and carol cannot sign" in dict(describe_policy(root, policy))["Offline keys"]
     assert ("bob (offline)", fingerprint(key("bob/safe"))) in list_keys(root, policy, set(), {})
 
@@ -249,7 +250,8 @@ def test_the_default_root_takes_hybrid_signers_first() -> None:
 def test_a_default_root_of_seven_survives_two_lost_keys(roles: str, threshold: int) -> None:
     people = {f"p{number}": {role} for number, role in enumerate(roles)}
     config = read_policy_config(suggest_policy_file("acme", ["widget"], people))
-    assert (len(config.root), config.root_threshold) == (7, threshold)
+    assert len(config.root) == 7
+    assert config.root_threshold == threshold
 
 
 def test_a_file_that_omits_the_administrators_keeps_them_when_people_change() -> None:
@@ -257,5 +259,6 @@ def test_a_file_that_omits_the_administrators_keeps_them_when_people_change() ->
     current = replace(read_policy_config(file), root_threshold=3)
     edited = file.replace("[people]\n", '[people]\naaa = ["a", "d"]\n')
     config = read_policy_config(edited, current=current)
-    assert (config.root, config.root_threshold) == (current.root, 3)
+    assert config.root == current.root
+    assert config.root_threshold == 3
     assert read_policy_config(file.replace('c0 = ["c"]', ""), current=current).root == current.root - {"c0"}

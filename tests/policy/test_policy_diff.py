@@ -160,14 +160,10 @@ def test_a_key_is_shown_with_its_kind_and_with_control_characters_escaped() -> N
 
 def test_keys_are_listed_with_their_owners() -> None:
     policy = replace(POLICY, release_keys=(SEAL,))
-    listed, described = (
-        dict(list_keys(ROOT, policy, {key("bob").id}, {})),
-        dict(describe_policy(ROOT, policy)),
-    )
-    assert (listed["bob"], listed["bob's agent"]) == (
-        f"{key_text(key('bob'))} (blocked)",
-        key_text(key("bob/witness")),
-    )
+    listed = dict(list_keys(ROOT, policy, {key("bob").id}, {}))
+    described = dict(describe_policy(ROOT, policy))
+    assert listed["bob"] == f"{key_text(key('bob'))} (blocked)"
+    assert listed["bob's agent"] == key_text(key("bob/witness"))
     assert described["Machine signer"] == f"ci (managers) {key_text(key('ci'))} {key_text(key('ci/witness'))}"
     assert described["Release key"] == f"{key_text(key('seal'))} signs widget for other tools."
 
@@ -196,7 +192,8 @@ def test_the_diff_shows_the_old_and_the_new_deadline() -> None:
 def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> None:
     newer = replace(POLICY, notes={**(POLICY.notes or {}), "future_setting": True})
     (change,) = compare_policies(ROOT, POLICY, ROOT, newer)
-    assert (change.about, change.weakens) == ("settings", True)
+    assert change.about == "settings"
+    assert change.weakens is True
     assert compare_policies(ROOT, newer, ROOT, newer) == ()
     assert {"Settings", "Deadline"} & dict(describe_policy(ROOT, newer)).keys() == {"Settings"}
 
@@ -209,7 +206,8 @@ def test_a_new_passkey_is_shown_with_the_page_that_registered_it() -> None:
 
     [change] = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=tuple(signers)))
 
-    assert (change.weakens, change.kind) == (True, "passkey_added")
+    assert change.weakens is True
+    assert change.kind == "passkey_added"
     assert change_text(change).startswith("Add a passkey for bob, registered at https://")
 
 

@@ -52,21 +52,21 @@ def test_an_added_signer_gets_their_enrolled_keys_and_becomes_a_witness() -> Non
     )
     roles = {signer.name: signer.roles for signer in added.policy.signers}
     assert holds(added, "eve", "eve eve/witness")
-    assert (roles["eve"], roles["bob"]) == (
-        names("security everyone"),
-        names("engineering managers everyone"),
-    )
+    assert roles["eve"] == names("security everyone")
+    assert roles["bob"] == names("engineering managers everyone")
     assert "zed" not in roles
     assert "acme/eve" in {witness.name for witness in added.policy.log.witnesses}
 
 
 def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_owner() -> None:
-    org, both = org_from_file(), {"eve": names("security"), "bob": names("")}
+    org = org_from_file()
+    both = {"eve": names("security"), "bob": names("")}
     apply_edit(
         org, enrollment("eve/phone", agent_key=None), enrollment("bob/phone", agent_key=None), add=both
     )
     next_phones = [enrollment(f"{name}/2/phone", agent_key=None) for name in both]
-    unnamed, named = draft_edit(org, *next_phones), draft_edit(org, *next_phones, add=both)
+    unnamed = draft_edit(org, *next_phones)
+    named = draft_edit(org, *next_phones, add=both)
     check_change(named, context_of(org), at=org.now)
     assert holds(unnamed, "eve", "eve/phone")
     assert holds(unnamed, "bob", "bob bob/phone bob/witness")
@@ -109,7 +109,8 @@ def test_a_departing_signers_keys_are_removed_but_revoked_only_on_request() -> N
     org = org_from_file(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
     gone = draft_edit(org, remove=names("carol"))
     assert holds(gone, "carol", "")
-    assert (revoked(gone), len(gone.policy.log.witnesses)) == (set(), 1)
+    assert revoked(gone) == set()
+    assert len(gone.policy.log.witnesses) == 1
     assert gone.root is not None
     assert [signer.name for signer in gone.root.signers] == ["alice", "bob"]
     apply_edit(org, remove=names("carol"))
@@ -146,7 +147,8 @@ def test_valid_keys_are_replaced_only_if_their_owner_or_the_proposer_authorizes_
 ) -> None:
     proposal = draft_edit(org_from_file(), *enrolled, **options)
     assert holds(proposal, "carol", keys)
-    assert (proposal.root is None, revoked(proposal)) == (keys == "carol carol/witness", set())
+    assert (proposal.root is None) == (keys == "carol carol/witness")
+    assert revoked(proposal) == set()
 
 
 def test_an_old_enrollment_does_not_bring_back_a_replaced_key() -> None:
@@ -268,7 +270,9 @@ def test_revoking_by_name_revokes_all_of_a_signers_current_and_former_keys() -> 
 
 
 def test_an_unattended_edit_refuses_a_key_that_only_the_coordinator_vouches_for() -> None:
-    org, new, false = org_from_file(), enrollment("carol/2"), enrollment("carol/false")
+    org = org_from_file()
+    new = enrollment("carol/2")
+    false = enrollment("carol/false")
     read_out = replies("carol", *new.keys)
     assert holds(draft_edit(org, SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
     org.block("carol", "alice bob")

@@ -49,7 +49,8 @@ def test_initial_signers_include_people_and_machines_except_those_listed_without
 
 def test_administrators_default_to_all_people_with_keys() -> None:
     config = read_policy_config(FILE.replace('members = ["alice", "bob", "carol"]\nthreshold = 2', ""))
-    assert (sorted(config.root), config.root_threshold) == (["alice", "bob", "carol", "dan", "rita"], 3)
+    assert sorted(config.root) == ["alice", "bob", "carol", "dan", "rita"]
+    assert config.root_threshold == 3
 
 
 @pytest.mark.parametrize(

@@ -100,7 +100,8 @@ def test_a_proposal_cannot_undo_a_key_revocation_or_move_its_cutoff_later() -> N
     org = org_from_file()
     org.release()
     apply_edit(org, revoke=names("dan"))
-    honest, head = draft_edit(org), org.state.witness_state.head
+    honest = draft_edit(org)
+    head = org.state.witness_state.head
     first, second = honest.policy.revoked_keys
     assert first.good_until == FIRST_HEAD != head
 
@@ -116,7 +117,8 @@ def test_a_proposal_cannot_undo_a_key_revocation_or_move_its_cutoff_later() -> N
 
 def test_a_proposal_with_unknown_history_or_unknown_settings_is_refused() -> None:
     org = org_from_file()
-    honest, other = draft_edit(org), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
+    honest = draft_edit(org)
+    other = heads_of([Outcome(commit=FIRST_HEAD)])[-1]
     hostile: list[tuple[dict[str, Any], str]] = [
         ({"seen": other}, "proposal.stale releases"),
         ({"history": ()}, "proposal.stale"),

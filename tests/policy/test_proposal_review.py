@@ -48,7 +48,8 @@ def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_
     org.release("1.3", by="alice dan", witness="carol")
     org.block("carol", "alice bob")
     said = review(org, with_signatures(org, draft_edit(org, enrollment("carol/2"), since=theft), "bob"))
-    assert (said.invalidated, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
+    assert said.invalidated == ("widget@1.1", "widget@1.3")
+    assert said.signed_by == ("bob",)
     assert notice_texts(said.consequences) == [
         (
             "The revoked keys of carol still count for requests that were fully approved by 4 Jan 2027, "
@@ -67,10 +68,10 @@ def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_
     ]
     apply_edit(org, since=theft)
     said = review(org, draft_edit(org, revoke=names("carol"), since=theft - 2 * DAY))
-    assert (said.invalidated, notice_texts(said.consequences)) == (
-        ("widget@1.0",),
-        ["Every signature by the revoked keys of carol becomes invalid."],
-    )
+    assert said.invalidated == ("widget@1.0",)
+    assert notice_texts(said.consequences) == [
+        "Every signature by the revoked keys of carol becomes invalid."
+    ]
 
 
 def test_the_review_warns_about_unrevoked_blocked_keys_and_relisted_keys() -> None:
@@ -167,7 +168,8 @@ def test_a_signature_by_a_key_that_the_proposal_itself_adds_is_not_attributed_to
 
 
 def test_revoking_a_removed_key_shows_its_former_owner_and_fingerprint() -> None:
-    org, named = org_from_file(), f"{fingerprint(key('dan'))} of dan"
+    org = org_from_file()
+    named = f"{fingerprint(key('dan'))} of dan"
     apply_edit(org, remove=names("dan"))
     changes = review(org, draft_edit(org, revoke=names("dan"))).differences
     assert f"Revoke the key {named}." in map(change_text, changes)
@@ -176,7 +178,8 @@ def test_revoking_a_removed_key_shows_its_former_owner_and_fingerprint() -> None
 
 
 def test_a_logs_verification_code_includes_its_size_and_differs_between_histories() -> None:
-    one, other = org_from_file(), org_from_file()
+    one = org_from_file()
+    other = org_from_file()
     apply_edit(one, renew=True)
     apply_edit(other, renew_root=True)
     sizes, codes = zip(

@@ -103,10 +103,8 @@ def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
     org = org_from_file()
     org.change(release_keys=listing())
     policy = draft_edit(org, revoke=names(fingerprint(key("release")))).policy
-    assert (policy.release_keys, [revoked_key.id for revoked_key in policy.revoked_keys]) == (
-        (),
-        [key("release").id],
-    )
+    assert policy.release_keys == ()
+    assert [revoked_key.id for revoked_key in policy.revoked_keys] == [key("release").id]
 
 
 @pytest.mark.parametrize(("keys", "is_warned"), [("erin/phone", True), ("erin erin/phone", False)])

@@ -149,7 +149,8 @@ def test_the_review_names_the_retired_releases_and_reports_no_change_to_revoked_
     assert kept == "Of the earlier releases of widget, only these stay valid: 3."
     assert warning.startswith("This retires 3 releases of widget, approved up to 5 Jan 2027")
     assert warning.endswith("4, 2, and 1.")
-    assert (review.unknowns, review.invalidated) == ((), ())
+    assert review.unknowns == ()
+    assert review.invalidated == ()
     check_since(proposal, context_of(org), org.now)
 
 
@@ -251,7 +252,8 @@ def test_a_new_log_lists_the_blocked_keys_and_later_drafts_do_not() -> None:
 @pytest.mark.parametrize(("shift", "result"), [(-1, OK), (1, "proposal.unsafe")])
 def test_the_cutoff_of_a_revoked_key_can_only_move_back(shift: int, result: str) -> None:
     org = org_with_old_releases()
-    heads, revoked = context_of(org).heads, org.state.policy.revoked_keys
+    heads = context_of(org).heads
+    revoked = org.state.policy.revoked_keys
     moved = tuple(replace(old, good_until=heads[heads.index(old.good_until) + shift]) for old in revoked)
     proposal = with_policy(draft_edit(org), revoked_keys=moved)
     assert answer(check_change, proposal, context_of(org), at=org.now) == result

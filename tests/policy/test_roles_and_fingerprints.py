@@ -39,9 +39,11 @@ def test_a_misspelled_role_gets_a_suggestion() -> None:
 def test_a_policy_with_many_roles_cannot_stall_the_search_for_misspellings(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    org, compared = org_from_file(), list[str]()
+    org = org_from_file()
+    compared = list[str]()
     used, unused = (frozenset(f"{kind}{number}" for number in range(500)) for kind in ("used", "unused"))
-    (first, *signers), (release, *rules) = org.state.policy.signers, org.state.policy.rules
+    (first, *signers) = org.state.policy.signers
+    (release, *rules) = org.state.policy.rules
     policy = replace(
         org.state.policy,
         signers=(replace(first, roles=used | unused), *signers),

@@ -42,7 +42,8 @@ TARGET = (
 
 
 def differences(old: str, new: str) -> list[tuple[str, bool]]:
-    was, now = first_proposal(old), first_proposal(new)
+    was = first_proposal(old)
+    now = first_proposal(new)
     assert was.root is not None
     found = compare_policies(was.root, was.policy, was.root, now.policy)
     return [(change_text(change), change.weakens) for change in found]
@@ -122,7 +123,9 @@ def test_adding_and_removing_a_target_are_both_marked_as_weakening() -> None:
 )
 def test_a_change_to_any_target_field_is_displayed_and_marked_as_weakening(was: str, now: str) -> None:
     ((text, weakens),) = differences(WITH, WITH.replace(was, now))
-    assert (weakens, text.count(TARGET + " Old"), text.endswith(f"Old target: {TARGET}")) == (True, 0, True)
+    assert weakens is True
+    assert text.count(TARGET + " Old") == 0
+    assert text.endswith(f"Old target: {TARGET}")
 
 
 def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentials() -> None:
@@ -169,7 +172,8 @@ def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentia
 def test_an_unsafe_or_inconsistent_target_is_refused(was: str, now: str, why: str) -> None:
     assert was in WITH
     message = error_of(lambda: first_proposal(WITH.replace(was, now)))
-    assert (why in message, "hunter2" in message) == (True, False), message
+    assert why in message, message
+    assert "hunter2" not in message, message
 
 
 @pytest.mark.parametrize("roles", ['["publishers"]', '["publishers", "managers"]'])
@@ -189,7 +193,9 @@ def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening(added: str
     monitored = WITH.replace('publisher = "ci"', "").replace(LOCATION, "git:https://acme.example/widget")
     strict = monitored + added.replace("true", "false")
     ((change, weakens),) = differences(strict, monitored + added)
-    assert (weakens, change.count(text), text in change.partition("Old target")[0]) == (True, 1, True)
+    assert weakens is True
+    assert change.count(text) == 1
+    assert text in change.partition("Old target")[0]
     config = read_policy_config(monitored + added)
     assert read_policy_config(write_policy_config(config)) == config
     assert read_policy_config(write_policy_config(read_policy_config(strict))) == read_policy_config(strict)

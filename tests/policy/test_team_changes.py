@@ -105,7 +105,8 @@ def test_a_new_person_becomes_an_administrator_only_to_repair_n_of_n_and_never_t
 ) -> None:
     org = org_from_file(file)
     config = added(org, "eve", "security", **kind)
-    assert (config.root, config.root_threshold) == (names(administrators), config_of(org).root_threshold)
+    assert config.root == names(administrators)
+    assert config.root_threshold == config_of(org).root_threshold
 
 
 def test_an_organization_with_offline_keys_gets_no_administrator_with_an_everyday_key() -> None:
@@ -135,7 +136,8 @@ def test_a_new_signer_becomes_a_witness_only_where_that_keeps_the_kind_of_quorum
     policy = drafted(org, added(org, roles=roles, is_machine=is_machine), enrollment("eve")).policy
     new_witnesses = {witness.name for witness in {*policy.log.witnesses} ^ {*org.state.policy.log.witnesses}}
     assert new_witnesses == ({"acme/eve"} if is_witness else set())
-    assert ("eve" not in policy.persons, policy.log.threshold) == (is_machine, org.state.policy.log.threshold)
+    assert ("eve" not in policy.persons) == is_machine
+    assert policy.log.threshold == org.state.policy.log.threshold
 
 
 def test_a_new_person_is_no_witness_if_there_is_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -191,7 +193,8 @@ def test_a_departure_reports_what_it_would_leave_vacant(
 def test_a_successor_gets_the_seat_and_only_the_roles_that_would_be_vacant() -> None:
     org = org_from_file()
     config = remove_signers(config_of(org), names("carol"), "rita")
-    assert (config.root, config.people["rita"]) == (names("alice bob rita"), names("managers"))
+    assert config.root == names("alice bob rita")
+    assert config.people["rita"] == names("managers")
     assert not reviewed(org, drafted(org, config)).leaves_no_spare
     assert remove_signers(config, names("dan"), "bob").people["bob"] == names("engineering security")
     assert remove_signers(config_of(org), names("dan"), "rita").root == names("alice bob carol")
@@ -242,7 +245,8 @@ def test_the_review_notices_a_change_that_makes_every_administrator_necessary(
     org = org_from_file(file)
     review = reviewed(org, drafted(org, replace(config_of(org), **changes)))
     is_warned = "No administrator is left to spare" in " ".join(notice_texts(review.warnings))
-    assert (review.leaves_no_spare, is_warned) == (leaves_no_spare, leaves_no_spare)
+    assert review.leaves_no_spare == leaves_no_spare
+    assert is_warned == leaves_no_spare
 
 
 def test_a_reset_is_refused_if_the_old_root_needs_the_lost_key() -> None:

@@ -53,7 +53,8 @@ def review(org: InMemoryOrg, since: datetime, **options: Any) -> ProposalReview:
 def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
     org = org_from_file()
     org.release("1.0")
-    head, theft = org.state.witness_state.head, org.now + HOUR
+    head = org.state.witness_state.head
+    theft = org.now + HOUR
     org.wait(DAY)
     org.release("1.1")
     apply_edit(org, ROTATION)
@@ -107,10 +108,8 @@ def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
     org.wait(DAY)
     org.block("carol", "alice bob")
     revoked = good_until(org, since=org.now)
-    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (
-        first_head,
-        org.state.witness_state.head,
-    )
+    assert revoked[key("carol").id] == first_head
+    assert revoked[key("carol/2").id] == org.state.witness_state.head
 
 
 def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
@@ -177,7 +176,8 @@ def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
 def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
     org = org_from_file()
     org.release("1.0")
-    head, theft = org.state.witness_state.head, org.now + HOUR
+    head = org.state.witness_state.head
+    theft = org.now + HOUR
     org.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
     org.now += DAY
     org.cosign_checkpoint("bob")
@@ -218,7 +218,8 @@ def test_a_cosignature_in_the_same_second_as_the_theft_does_not_count_as_earlier
 def test_cosignatures_from_both_an_old_and_a_new_log_determine_the_revocation_cutoff() -> None:
     org = org_from_file()
     org.release("1.0")
-    first, between = org.state.witness_state.head, org.now + HOUR
+    first = org.state.witness_state.head
+    between = org.now + HOUR
     org.wait(DAY)
     new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
     org.adopt(with_signatures(org, new_log))
@@ -248,7 +249,8 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
 def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    org, opened = org_from_file(), list[object]()
+    org = org_from_file()
+    opened = list[object]()
     for version in "123":
         org.release(version)
     theft = org.now + HOUR
@@ -282,7 +284,8 @@ def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
         "The key that signed this proposal for carol is blocked. Call carol to confirm that they signed it.",
     ]
     org.adopt(with_signatures(org, proposal))
-    assert (org.state.blocked, org.state.policy.revoked_keys) == (frozenset(), ())
+    assert org.state.blocked == frozenset()
+    assert org.state.policy.revoked_keys == ()
     new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
     assert not any(unblocks_of(later.policy) for later in (draft_edit(org), new_log))
     assert "unblocks" not in (draft_edit(org).policy.notes or {})
@@ -323,7 +326,8 @@ def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() 
 def test_a_block_whose_votes_were_discarded_needs_the_time_of_the_theft_or_a_fingerprint() -> None:
     org = org_from_file()
     org.release("1.0")
-    head, stolen = org.state.witness_state.head, key_ids("carol carol/witness")
+    head = org.state.witness_state.head
+    stolen = key_ids("carol carol/witness")
     org.wait(DAY)
     recovery = draft_log_change(
         org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now, also_blocked=stolen

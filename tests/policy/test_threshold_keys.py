@@ -133,7 +133,8 @@ def test_a_share_that_is_repeated_or_has_no_valid_proof_is_refused(
 
 def test_a_last_holder_cannot_choose_a_point_that_makes_the_key_its_own() -> None:
     """The Lagrange coefficients are 2 and -1, so the key is twice alice's point minus rita's."""
-    org, own = org_from_file(), OWN_KEY.key
+    org = org_from_file()
+    own = OWN_KEY.key
     terms = (2, ALICE.point), (-1, secret("release").public.raw)
     point = frost.add_points(frost.multiply_point(frost.write_scalar(factor), term) for factor, term in terms)
     rogue = ThresholdKey(key=own.id, shares=(ALICE, replace(RITA, point=point)))
@@ -168,7 +169,8 @@ def test_the_shares_of_a_key_that_stays_listed_cannot_be_dropped_or_replaced(org
 
 
 def test_a_proposal_cannot_hide_a_second_list_of_shares(org: InMemoryOrg) -> None:
-    renewal, other = draft_edit(org, renew=True), threshold_key("alice dan")
+    renewal = draft_edit(org, renew=True)
+    other = threshold_key("alice dan")
     hidden = explain_policy_error(unsafe("hidden_content")).reason
     for keys in (KEY, other), (KEY, KEY), (replace(other, key=KEY.key), KEY):
         assert error_of(partial(check, org, listing_shares(renewal, *keys))) == hidden
@@ -219,7 +221,8 @@ def test_the_review_warns_if_the_release_rule_has_more_roles_than_the_key_has_ho
 
 def test_a_renewal_keeps_the_shares_and_needs_no_acceptance(org: InMemoryOrg) -> None:
     text = review_text(org, draft_edit(org, renew=True))
-    assert ("share" in text, ACCEPT in text) == (False, False)
+    assert "share" not in text
+    assert ACCEPT not in text
     apply_edit(org, renew=True)
     assert threshold_keys_of(org.state.policy) == {"widget": KEY}
     summary = dict(describe_policy(org.state.root, org.state.policy))
@@ -230,7 +233,8 @@ def test_each_product_has_its_own_threshold_key(org: InMemoryOrg) -> None:
     second = threshold_key("bob dan", "gadget")
     proposal = draft_keys(org, shared_listing(HOLDERS), shared_listing("bob dan", "gadget"), shared=second)
     text = review_text(org, proposal)
-    assert ("operators of bob and dan" in text, "rita" in text) == (True, False)
+    assert "operators of bob and dan" in text
+    assert "rita" not in text
     assert threshold_keys_of(proposal.policy) == {"widget": KEY, "gadget": second}
 
 
@@ -289,7 +293,8 @@ def test_everything_is_new_to_a_holder_that_has_accepted_nothing(org: InMemoryOr
 
 
 def test_a_key_that_was_removed_and_put_back_is_new(org: InMemoryOrg) -> None:
-    accepted, removed = org.state.policy, draft_edit(org, remove=names("dan")).policy
+    accepted = org.state.policy
+    removed = draft_edit(org, remove=names("dan")).policy
     assert unaccepted(accepted, removed) == []
     assert unaccepted(accepted, removed, accepted) == [
         Approver(role="security", name="dan", is_machine=False, key=key("dan"))
@@ -308,7 +313,8 @@ def test_a_stricter_rule_needs_no_acceptance_but_relaxing_it_again_does(
     org: InMemoryOrg, changes: dict[str, Any]
 ) -> None:
     accepted = org.state.policy
-    stricter, rule = with_release_rule(accepted, **changes), accepted.find_rule(Action.RELEASE, "widget")
+    stricter = with_release_rule(accepted, **changes)
+    rule = accepted.find_rule(Action.RELEASE, "widget")
     assert unaccepted(accepted, stricter) == []
     assert unaccepted(accepted, stricter, accepted) == [rule]
 
@@ -326,7 +332,8 @@ def test_a_release_rule_that_was_removed_and_put_back_is_new(org: InMemoryOrg) -
 
 
 def test_a_new_source_or_image_location_of_the_product_needs_acceptance(org: InMemoryOrg) -> None:
-    accepted, staging = org.state.policy, "registry.acme.example/staging"
+    accepted = org.state.policy
+    staging = "registry.acme.example/staging"
     source = SourceRepository(product="widget", repository="github.com/mallory/widget")
     image = replace(PYPI, files=(), location="oci:registry.evil.example/widget", staging=staging)
     assert unaccepted(accepted, with_settings(accepted, sources=(source,))) == [

@@ -19,7 +19,8 @@ def test_a_discarded_version_has_a_critical_finding_until_a_quorum_decides_on_it
     for version in "1.0", "2.0":
         org.release(version)
     start_log_that_discards(org, "widget@1.0")
-    assert (findings_of(org), findings_of(org, "2.0")) == ((["discarded"], 1), ([], 0))
+    assert findings_of(org) == (["discarded"], 1)
+    assert findings_of(org, "2.0") == ([], 0)
     org.release(action=action)
     assert findings_of(org) == ([], 0)
 

@@ -16,7 +16,9 @@ def escalate(org: InMemoryOrg, regular: Request, by: str = "rita") -> Request:
 def test_an_open_emergency_stands_for_its_regular_request_and_for_its_duplicates() -> None:
     org = InMemoryOrg()
     regular = org.submit_request()
-    emergency, _, rival = escalate(org, regular), escalate(org, regular, "bob"), org.submit_request("dan")
+    emergency = escalate(org, regular)
+    _ = escalate(org, regular, "bob")
+    rival = org.submit_request("dan")
     assert [request.digest for request in org.record().open_requests] == [emergency.digest, rival.digest]
 
 

@@ -39,7 +39,8 @@ def test_overlong_finding_text_and_extra_quotes_are_truncated() -> None:
     [cut] = read_findings(
         write_findings([replace(BUILT, message="x" * 201, details=("a\udc80", "b", "c", "d"))])
     )
-    assert (cut.message, cut.details) == ("x" * 199 + "…", ("a?", "b", "c"))
+    assert cut.message == "x" * 199 + "…"
+    assert cut.details == ("a?", "b", "c")
 
 
 @pytest.mark.parametrize(
@@ -55,12 +56,10 @@ def test_findings_over_the_limit_are_summarized_with_their_highest_severity(
 ) -> None:
     assert len(arrange_findings(many(40, severity))) == 40
     *kept, last = arrange_findings([*many(41, severity), SCRIPT])
-    assert (kept[0], len(kept), last.severity, last.message) == (
-        SCRIPT,
-        39,
-        expected,
-        "3 more findings were omitted",
-    )
+    assert kept[0] == SCRIPT
+    assert len(kept) == 39
+    assert last.severity == expected
+    assert last.message == "3 more findings were omitted"
 
 
 def test_the_largest_findings_can_be_read() -> None:
@@ -72,8 +71,10 @@ def test_the_largest_findings_can_be_read() -> None:
 def test_a_list_of_files_is_signed_in_full_and_a_screen_shows_an_excerpt() -> None:
     names = [f"{number}.so" for number in range(2_000)]
     [signed] = read_findings(write_findings([unchecked(NOT_INSPECTED, "Not inspected", names)]))
-    assert (signed.severity, signed.details) == (Severity.UNKNOWN, tuple(names))
-    assert (signed.excerpt, signed.more_text) == (("0.so", "1.so", "2.so"), "and 1,997 more")
+    assert signed.severity == Severity.UNKNOWN
+    assert signed.details == tuple(names)
+    assert signed.excerpt == ("0.so", "1.so", "2.so")
+    assert signed.more_text == "and 1,997 more"
     assert SCRIPT.more_text == ""
 
 

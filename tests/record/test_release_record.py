@@ -65,7 +65,8 @@ def later(days: int) -> Callable[[InMemoryOrg], object]:
     return lambda org: org.wait(days * DAY)
 
 
-REPORT, RATIFY = "report alice carol rita", "ratify rita"
+REPORT = "report alice carol rita"
+RATIFY = "ratify rita"
 STORIES = [
     ("asked", asked(), "waiting", "decide alice bob carol dan"),
     ("half approved", lambda o: o.approve(o.submit_request(), "alice"), "waiting", "decide carol dan"),
@@ -136,7 +137,8 @@ def test_a_record_has_the_expected_state_and_next_steps_in_each_scenario(
 ) -> None:
     story(org := org_with_findings())
     record = org.record()
-    assert (record.verdict.state, steps(record)) == (state, next_steps), title
+    assert record.verdict.state == state, title
+    assert steps(record) == next_steps, title
     assert json.dumps(plain(record))
 
 
@@ -147,7 +149,8 @@ def test_a_record_infers_a_timeout_from_the_clock_but_never_a_break_glass_approv
     org.now += HOUR
     assert org.record("2.0").verdict.state == "waiting"
     org.now += 3 * DAY
-    assert (org.record().verdict.state, org.record().awaits("alice")) == ("expired", False)
+    assert org.record().verdict.state == "expired"
+    assert org.record().awaits("alice") is False
 
 
 def test_ended_by_names_only_the_signers_whose_rejections_ended_the_request() -> None:
@@ -173,16 +176,18 @@ def test_a_request_record_lists_its_requester_files_evidence_and_approvals_by_ro
     org.approve(request, "alice", notes=org.decision_notes(SCRIPT, why="Our helper"))
     record = org.record()
     main = record.request(request.digest)
-    assert (main.requester, main.machine_signer, main.reason, main.missing) == ("rita", "ci", "Faster", 1)
+    assert main.requester == "rita"
+    assert main.machine_signer == "ci"
+    assert main.reason == "Faster"
+    assert main.missing == 1
     [alice], awaited = main.roles[0].approvals, main.roles[1].pending_approvers
-    assert (alice.signer, alice.accepted_warnings, alice.comment, awaited) == (
-        "alice",
-        ("script",),
-        "Our helper",
-        ("carol", "dan"),
-    )
+    assert alice.signer == "alice"
+    assert alice.accepted_warnings == ("script",)
+    assert alice.comment == "Our helper"
+    assert awaited == ("carol", "dan")
     assert [digest.name for digest in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
-    assert (record.verdict.critical_count, record.verdict.until) == (1, START + 3 * DAY)
+    assert record.verdict.critical_count == 1
+    assert record.verdict.until == START + 3 * DAY
     assert record.awaits("dan")
     assert evidence.attachment not in digests_to_read([org.ceremony_state_of(request)], org.store)
 
@@ -391,7 +396,8 @@ def test_a_ratification_is_due_when_the_break_glass_release_expires_but_stays_op
     )
     org.wait(2 * DAY)
     after = org.record()
-    assert (after.verdict.ratify_by, after.requests[-1].is_open) == (None, True)
+    assert after.verdict.ratify_by is None
+    assert after.requests[-1].is_open is True
     assert after.requests[-1].deadline > after.as_of
 
 

@@ -32,7 +32,9 @@ def _adopt_target(
     organization: RecoveryScenario, publisher: Member | None = None, other_tables: str = ""
 ) -> None:
     """Add a target to the policy, and then try to get an earlier release delivered to it."""
-    model, machines, name = organization.model, organization.machines, f"site{next(organization.numbers)}"
+    model = organization.model
+    machines = organization.machines
+    name = f"site{next(organization.numbers)}"
     drafter, _ = root_quorum = organization.choose_root_quorum()
     options = ""
     if publisher:
@@ -84,7 +86,8 @@ def is_delivered(organization: RecoveryScenario, version: str, target: str) -> b
 
 def check_targets(organization: RecoveryScenario) -> None:
     """Run the publisher, and compare every target with the model."""
-    model, output = organization.model, organization.run_publisher()
+    model = organization.model
+    output = organization.run_publisher()
     for target in model.targets:
         approved = [release for release in model.releases if target in release.targets]
         versions = [release.version for release in approved if release.expectation is not Expectation.REVOKED]

@@ -14,7 +14,8 @@ _PROMISE: Final = Invariant.NOTHING_IS_DISCARDED_SILENTLY
 
 
 def recover_from_split_view(organization: RecoveryScenario, view: SplitView) -> None:
-    model, machines = organization.model, organization.machines
+    model = organization.model
+    machines = organization.machines
     agents = [*model.members, *model.machine_signers]
     uninformed = [agent for agent in agents if agent not in view.informed]
     # An agent never discards a policy, so the administrators have no choice in that case.

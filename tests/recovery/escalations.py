@@ -45,7 +45,8 @@ def can_escalate(organization: RecoveryScenario) -> bool:
 
 def escalate(organization: RecoveryScenario) -> None:
     """Play one emergency to its end. Consecutive emergencies and seeds take the endings in turn."""
-    model, story = organization.model, organization.story
+    model = organization.model
+    story = organization.story
     ending, when = _PLANS[(story.number + len(model.emergency_versions)) % len(_PLANS)]
     escalation = _Escalation(organization)
     escalation.open(takes_over=story.chance(0.5))
@@ -70,7 +71,8 @@ class _Escalation:
     """The steps of ``escalate``, in order."""
 
     def __init__(self, organization: RecoveryScenario) -> None:
-        self._organization, self._model = organization, organization.model
+        self._organization = organization
+        self._model = organization.model
         self._version = organization.build()
         self._release = f"widget@{self._version}"
         self._model.emergency_versions.append(self._version)
@@ -83,7 +85,8 @@ class _Escalation:
 
     def open(self, *, takes_over: bool) -> None:
         """Complete the emergency's quorum. Each of the two members also approves the regular request."""
-        requester, colleague = self._requester, self._colleague
+        requester = self._requester
+        colleague = self._colleague
         how = "of an open request" if takes_over else "that also opens the regular request"
         self._organization.tell(
             f"{requester.name} and {colleague.name} approve version {self._version} as an emergency {how}.",
@@ -105,7 +108,8 @@ class _Escalation:
 
     def interrupt(self, when: str) -> None:
         """Usually change the policy or restore the coordinator, and then have the members continue."""
-        organization, model = self._organization, self._model
+        organization = self._organization
+        model = self._model
         if organization.story.chance(0.3):
             return
         (name,) = organization.story.choices([*_INTERRUPTIONS], [3, 2, 1])
@@ -127,14 +131,16 @@ class _Escalation:
             self._take_over()
 
     def _check_waits(self) -> None:
-        answer, delivered = self._fetch(self._colleague), self._find_new_deliveries()
+        answer = self._fetch(self._colleague)
+        delivered = self._find_new_deliveries()
         Invariant.EMERGENCIES_ARE_LIMITED.check(
             answer.code == "release.waiting" and not delivered,
             f"{list_names(self._watchers)} could still veto, but it reached {delivered}: {answer.text}",
         )
 
     def commit(self) -> None:
-        organization, model = self._organization, self._model
+        organization = self._organization
+        model = self._model
         organization.tell(f"The veto window ends, because {list_names(self._watchers)} also approved.")
         for watcher in self._watchers:
             self._run_with_files(watcher, "approve")
@@ -154,7 +160,8 @@ class _Escalation:
 
     def deliver(self) -> None:
         self._organization.tell("The publisher delivers the emergency.", "delivery of an emergency")
-        delivered, targets = self._find_new_deliveries(), self._model.targets
+        delivered = self._find_new_deliveries()
+        targets = self._model.targets
         Invariant.PROCEDURES_SUCCEED.check(delivered == targets, f"The emergency reached only {delivered}.")
         self._model.delivered_emergencies[self._version] = targets
 
@@ -189,7 +196,8 @@ class _Escalation:
             self._model.delivered_emergencies.pop(self._version, None)
 
     def _block_requester(self) -> None:
-        organization, requester = self._organization, self._requester
+        organization = self._organization
+        requester = self._requester
         root_quorum = organization.choose_root_quorum()  # The requester can sign even while blocked.
         for blocker in self._colleague, self._ratifier:
             organization.run(blocker, f"key block {requester.name} --yes")
@@ -199,7 +207,8 @@ class _Escalation:
         requester.is_blocked = False
 
     def _check_called_off(self) -> None:
-        organization, promise = self._organization, Invariant.CALLED_OFF_EMERGENCIES_STOP
+        organization = self._organization
+        promise = Invariant.CALLED_OFF_EMERGENCIES_STOP
         if self._commit is None:
             emergency = self._find_request("break-glass")
             for watcher in self._watchers:
@@ -216,7 +225,8 @@ class _Escalation:
 
     def _find_new_deliveries(self) -> tuple[str, ...]:
         """Run the publisher, and return the targets that have the version although the model lacks that."""
-        organization, model = self._organization, self._model
+        organization = self._organization
+        model = self._model
         if model.publisher:
             organization.run_publisher()
         known = model.delivered_emergencies.get(self._version, ())

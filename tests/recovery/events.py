@@ -111,7 +111,8 @@ def lose_passphrase(organization: RecoveryScenario) -> None:
     member = organization.story.choice(members_who_can_be_reset(organization))
     organization.tell(f"{member.name} loses the passphrase.", "lost passphrase")
     others = [other for other in model.available_root if other is not member]
-    root_quorum, command = organization.story.sample(others, ROOT_THRESHOLD), f"team reset {member.name}"
+    root_quorum = organization.story.sample(others, ROOT_THRESHOLD)
+    command = f"team reset {member.name}"
     key = organization.join(member, command, root_quorum[0])
     organization.change_policy(f"{command} --key {member.name}/{key}", root_quorum)
     member.rotations += 1
@@ -131,11 +132,13 @@ def remove_member(organization: RecoveryScenario) -> None:
 
 
 def add_member(organization: RecoveryScenario) -> None:
-    model, name = organization.model, f"newcomer{next(organization.numbers)}"
+    model = organization.model
+    name = f"newcomer{next(organization.numbers)}"
     role = min(ROLES, key=lambda role: sum(member.role == role for member in model.members))
     organization.tell(f"{name} joins in the role {role}, and at once needs new keys.", "newcomer")
     drafter, _ = root_quorum = organization.choose_root_quorum()
-    first, member = Member(name, role, laptop=f"{name}-old"), Member(name, role, laptop=name)
+    first = Member(name, role, laptop=f"{name}-old")
+    member = Member(name, role, laptop=name)
     for joining, command in (first, f"team add {name} {role}"), (member, f"team reset {name}"):
         key = organization.join(joining, command, drafter)
         organization.change_policy(f"{command} --key {name}/{key}", root_quorum)
@@ -147,10 +150,12 @@ def add_member(organization: RecoveryScenario) -> None:
 
 def steal_laptop(organization: RecoveryScenario) -> None:
     """A thief copies a laptop, and uses its key to approve a release."""
-    model, story = organization.model, organization.story
+    model = organization.model
+    story = organization.story
     # Root members are the more interesting victims, so they are listed twice.
     victim = story.choice([*model.available, *model.available_root])
-    laptop, is_backdated = f"thief{next(organization.numbers)}", story.chance(0.4)
+    laptop = f"thief{next(organization.numbers)}"
+    is_backdated = story.chance(0.4)
     _, requester, approver = organization.choose_quorum(including=[victim])
     organization.tell(
         f"A thief copies the laptop of {victim.name}, and approves a release with {requester.name} and"
@@ -190,7 +195,8 @@ def _wait_for_next_second() -> datetime:
 
 def thief_proposes_policy(organization: RecoveryScenario) -> None:
     """The thief proposes a weaker policy, and waits for an honest member's unattended ``policy sign``."""
-    model, theft = organization.model, _current_theft(organization)
+    model = organization.model
+    theft = _current_theft(organization)
     signer = organization.story.choice(
         [member for member in model.available_root if member is not theft.victim]
     )
@@ -213,7 +219,8 @@ def thief_proposes_policy(organization: RecoveryScenario) -> None:
 
 def thief_completes_proposal(organization: RecoveryScenario) -> None:
     """A blocked key still counts for the root, but completing an older proposal must not end its block."""
-    model, theft = organization.model, _current_theft(organization)
+    model = organization.model
+    theft = _current_theft(organization)
     drafter = organization.story.choice(
         [member for member in model.available_root if member is not theft.victim]
     )
@@ -227,7 +234,8 @@ def thief_completes_proposal(organization: RecoveryScenario) -> None:
 
 
 def block_victim(organization: RecoveryScenario) -> None:
-    model, theft = organization.model, _current_theft(organization)
+    model = organization.model
+    theft = _current_theft(organization)
     blockers = organization.story.sample(
         [member for member in model.available if member is not theft.victim], 2
     )
@@ -238,7 +246,8 @@ def block_victim(organization: RecoveryScenario) -> None:
 
 
 def recover_from_theft(organization: RecoveryScenario) -> None:
-    model, theft = organization.model, _current_theft(organization)
+    model = organization.model
+    theft = _current_theft(organization)
     victim = theft.victim
     if not victim.is_blocked:
         block_victim(organization)
@@ -281,8 +290,10 @@ def _current_theft(organization: RecoveryScenario) -> Theft:
 
 def collude(organization: RecoveryScenario) -> None:
     """Two members outside the root block most or all of the root, which then removes them."""
-    model, story = organization.model, organization.story
-    colluders, root_quorum = story.sample(model.dispensable, 2), organization.choose_root_quorum()
+    model = organization.model
+    story = organization.story
+    colluders = story.sample(model.dispensable, 2)
+    root_quorum = organization.choose_root_quorum()
     victims = story.sample([member for member in model.members if member.is_in_root], story.choice([2, 3]))
     organization.tell(
         f"{list_names(colluders)} block {list_names(victims)}."
@@ -339,10 +350,13 @@ def can_continue(organization: RecoveryScenario, request: ReviewedRequest) -> bo
 
 def repeat_request(organization: RecoveryScenario) -> None:
     """Have the author repeat an interrupted request without listing its files, and then end that request."""
-    model, story = organization.model, organization.story
+    model = organization.model
+    story = organization.story
     request = model.unfinished_request
     assert request is not None
-    requester, reviewer, version = request.requester, request.reviewer, request.version
+    requester = request.requester
+    reviewer = request.reviewer
+    version = request.version
     ending = story.choice(["commit", "cancellation", "veto"])
     organization.tell(
         f"{requester.name} repeats the request for version {version}, which ends with a {ending}.",

@@ -88,8 +88,10 @@ def _play_event(organization: RecoveryScenario, event: Event) -> None:
 def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
     """Return the events that can happen now. Those that need a rare situation get a higher weight."""
     model = organization.model
-    theft, request = model.theft, model.unfinished_request
-    can_release, can_change_policy = model.can_release, model.can_change_policy
+    theft = model.theft
+    request = model.unfinished_request
+    can_release = model.can_release
+    can_change_policy = model.can_change_policy
     is_theft_unnoticed = theft is not None and not theft.victim.is_blocked
     has_thief_in_root = theft is not None and theft.victim.is_in_root and theft.has_current_key
     can_recover = (

@@ -34,7 +34,8 @@ class HostileCoordinator:
     """Attacks one version. Use ``compromising`` to create an instance."""
 
     def __init__(self, machines: Machines, version: str) -> None:
-        self._machines, self._version = machines, version
+        self._machines = machines
+        self._version = version
         self._branch: Branch = "with the stop"
 
     def fork(self) -> None:
@@ -74,7 +75,8 @@ class HostileCoordinator:
         self._write(lambda machine: machine.refresh_status(timedelta(0)))
 
     def abort_newest_request(self) -> None:
-        ceremony, body = self.ceremonies()[-1], {"ending": "expired"}
+        ceremony = self.ceremonies()[-1]
+        body = {"ending": "expired"}
         self._write(lambda machine: machine._append_final_entry(ceremony, EntryType.ABORT, {**body}))
 
     def collect_statements(self) -> list[Envelope]:

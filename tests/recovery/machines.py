@@ -74,7 +74,8 @@ class Machines:
 
     def run_publisher(self, machine: str) -> str:
         """Do what ``agent run`` does until nothing is due or an error occurs, and return its output."""
-        home, output = AgentHome(self.directory(machine) / ".quorumseal"), io.StringIO()
+        home = AgentHome(self.directory(machine) / ".quorumseal")
+        output = io.StringIO()
         publisher = Publisher(partial(Agent, home), Screen(output))
         with redirect_stderr(output), Agent(home) as agent:
             for _ in range(_MAX_PUBLISHER_ROUNDS):

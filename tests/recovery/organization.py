@@ -79,7 +79,9 @@ class RecoveryScenario:
     """The state of one history: the real machines, the model, and the source of random choices."""
 
     def __init__(self, machines: Machines, story: RandomScenario, trace: Callable[[str], None]) -> None:
-        self.machines, self.story, self._trace = machines, story, trace
+        self.machines = machines
+        self.story = story
+        self._trace = trace
         self.model = Model(
             members=[
                 Member(name, role, laptop=name, is_in_root=names is _ROOT_MEMBERS)
@@ -137,7 +139,8 @@ class RecoveryScenario:
     # Founding and backups.
 
     def found(self) -> None:
-        members, address = self.model.members, self.machines.address
+        members = self.model.members
+        address = self.machines.address
         people = "\n".join(f'{member.name} = ["{member.role}"]' for member in members)
         policy = _POLICY.format(people=people, root=list(_ROOT_MEMBERS), threshold=ROOT_THRESHOLD)
         (self.machines.directory(OPERATOR) / "policy.toml").write_text(policy)

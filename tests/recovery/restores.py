@@ -36,7 +36,8 @@ def members_who_can_be_away(organization: RecoveryScenario) -> list[Member]:
 
 def return_from_vacation(organization: RecoveryScenario) -> None:
     model = organization.model
-    member, model.absent = model.absent, None
+    member = model.absent
+    model.absent = None
     assert member is not None
     situation = "return after a restore" if model.has_missed_restore else "return"
     organization.tell(f"{member.name} returns from vacation.", situation)
@@ -67,7 +68,8 @@ def back_up(organization: RecoveryScenario) -> None:
 
 def lose_database(organization: RecoveryScenario) -> None:
     """The database and its high-water mark are lost, and the operator restores a stale backup and copies."""
-    model, machines = organization.model, organization.machines
+    model = organization.model
+    machines = organization.machines
     consulted = _choose_consulted_members(organization)
     unshared = _let_absent_member_get_ahead(organization)
     organization.tell(
@@ -104,7 +106,8 @@ def lose_database(organization: RecoveryScenario) -> None:
 
 def _let_absent_member_get_ahead(organization: RecoveryScenario) -> Literal["request", "revocation"] | None:
     """Sometimes add entries that only the absent member's laptop stores, and return their kind."""
-    model, story = organization.model, organization.story
+    model = organization.model
+    story = organization.story
     absent = model.absent
     if absent is None or model.has_missed_restore or not model.can_release or story.chance(0.3):
         return None
@@ -169,7 +172,8 @@ def _start_new_log_in_place(organization: RecoveryScenario, *, has_lost_entries:
 
 def lose_coordinator(organization: RecoveryScenario) -> None:
     """The coordinator's machine, keys, and backups are lost, and the root starts a new log elsewhere."""
-    model, machines = organization.model, organization.machines
+    model = organization.model
+    machines = organization.machines
     consulted = _choose_consulted_members(organization)
     organization.tell(
         "The coordinator's machine is lost. The operator starts a new log from the copies of"

@@ -80,7 +80,8 @@ def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
     fixed_adopt = CoordinatorStateMachine.adopt_policy
 
     def adopt(self: CoordinatorStateMachine, proposal: Proposal) -> None:
-        old, policy = self.state, proposal.policy
+        old = self.state
+        policy = proposal.policy
         if old is not None and old.open_ceremonies and policy.log.origin == old.policy.log.origin:
             kept_keys = listed_keys(policy, proposal.root or old.root)
             require(not listed_keys(old.policy, old.root) <= kept_keys, "proposal.waiting")

@@ -124,7 +124,8 @@ class _Attack:
     """The steps of ``play_split_view``, in order."""
 
     def __init__(self, organization: RecoveryScenario, stop: Stop) -> None:
-        self._organization, self._stop = organization, stop
+        self._organization = organization
+        self._stop = stop
         model = self._model = organization.model
         self.version = model.contested_version = organization.build()
         # In both lists, the member with the veto comes last.
@@ -146,11 +147,13 @@ class _Attack:
 
     def choose_witnesses(self, witnesses: _Witnesses) -> None:
         """Change the witnesses if necessary, and confirm every earlier stop, which the guarantee requires."""
-        organization, model = self._organization, self._model
+        organization = self._organization
+        model = self._model
         if witnesses is not _Witnesses.ANY_LAPTOP:
             chosen = [server := Member("server", "witnesses", laptop="server")]
             if witnesses is _Witnesses.TWO_OF_THREE:
-                chosen, self._threshold = [server, self._administrators[-1], self._approvers[1]], 2
+                chosen = [server, self._administrators[-1], self._approvers[1]]
+                self._threshold = 2
             organization.tell(
                 f"The witnesses become {list_names(chosen)}, with a threshold of {self._threshold}."
             )
@@ -167,7 +170,9 @@ class _Attack:
         organization.issue_trust_file(self._administrators[0], "new-trust.json")
 
     def start_release(self) -> None:
-        organization, version, stop = self._organization, self.version, self._stop
+        organization = self._organization
+        version = self.version
+        stop = self._stop
         requester, reviewer, last = self._approvers
         organization.tell(f"The coordinator is compromised. {requester.name} requests version {version}.")
         with organization.lending_artifact(requester, version) as artifact:
@@ -184,7 +189,9 @@ class _Attack:
 
     def sign_stop(self, coordinator: HostileCoordinator) -> list[Member]:
         """Have the administrators sign the stop, and return its signers."""
-        organization, release, stop = self._organization, f"widget@{self.version}", self._stop
+        organization = self._organization
+        release = f"widget@{self.version}"
+        stop = self._stop
         count = {Stop.REVOCATION: 3, Stop.HOLD: 2, Stop.REMOVAL: 2}.get(stop, 1)
         signers = self._administrators[-count:]
         organization.tell(
@@ -223,10 +230,12 @@ class _Attack:
 
     def spread_stop(self, audience: _Audience, signers: list[Member]) -> list[Member]:
         """Let some other agents and perhaps the signing host receive the stop, and return those agents."""
-        organization, story = self._organization, self._organization.story
+        organization = self._organization
+        story = self._organization.story
         others = [agent for agent in self._agents if agent not in signers]
         if audience is _Audience.RANDOM:
-            recipients, reaches_host = story.some(others, 0.7), story.chance(0.7)
+            recipients = story.some(others, 0.7)
+            reaches_host = story.chance(0.7)
         else:
             # The attacker has the most use for the approvers, and above all for the last one.
             lacking = [agent for agent in (*reversed(self._approvers), *others) if agent in others]
@@ -256,7 +265,8 @@ class _Attack:
 
     def finish_release(self, coordinator: HostileCoordinator, informed: list[Member]) -> None:
         """Collect the missing approvals on the branch without the stop."""
-        organization, version = self._organization, self.version
+        organization = self._organization
+        version = self.version
         organization.tell("The coordinator turns to the branch without the stop.")
         coordinator.pad(organization.story.choice([1, _PADDING]))
         coordinator.renew_status()
@@ -291,7 +301,9 @@ class _Attack:
 
     def act_against_stop(self, coordinator: HostileCoordinator, reported_at: datetime) -> list[str]:
         """Show everyone the branch without the stop, and return what the attacker has gained from them."""
-        organization, version, gains = self._organization, self.version, []
+        organization = self._organization
+        version = self.version
+        gains = []
         for agent in self._agents:
             organization.attempt(agent, "agent run --once")
         if not self._stop.follows_release and not coordinator.collect_statements():

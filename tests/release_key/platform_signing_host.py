@@ -29,7 +29,8 @@ from tests.harness.process_org import CommandResult
 from tests.release_key.harness import RULES, listing
 
 FILES = {"widget.exe": b"MZ", "docs/read me (1).txt": b"Hello"}
-BUNDLE, STATEMENT = "widget@1.0.quorumseal.json", "widget@1.0.signed-copies.json"
+BUNDLE = "widget@1.0.quorumseal.json"
+STATEMENT = "widget@1.0.signed-copies.json"
 SIGNS = 'case $1 in *.exe) printf +signed >>"$1" ;; *.txt) echo sig >"$1.asc" ;; esac'
 Member = tuple[str | tarfile.TarInfo, bytes]
 
@@ -47,7 +48,8 @@ class PlatformSigningHost:
     """An organization, its signing host, and a consumer, all in the current directory."""
 
     def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
-        self.capture, self.key = capture, secret("release")
+        self.capture = capture
+        self.key = secret("release")
         self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
         self.since = self.org.now
         self.pin_active_policy()
@@ -87,7 +89,8 @@ class PlatformSigningHost:
     ) -> QuorumsealError:
         with pytest.raises(QuorumsealError) as refused:
             self.sign(given, clock)
-        assert (Path("answer").read_bytes(), Path("started").exists()) == (b"", started)
+        assert Path("answer").read_bytes() == b""
+        assert Path("started").exists() == started
         return refused.value
 
     def run(self, line: str) -> CommandResult:

@@ -67,7 +67,8 @@ def test_repeating_create_keeps_the_key_and_the_state_of_the_signing_host(run: R
 
 def test_sign_refuses_a_break_glass_release_with_an_explanation_and_no_output(run: Run) -> None:
     refused = sign_as_set_up(run, run(CREATE).json["release_key"], action="break-glass")
-    assert (refused.out, refused.exit) == ("", 6)
+    assert refused.out == ""
+    assert refused.exit == 6
     assert "Nothing was signed: the release has only an emergency (break-glass) approval" in refused.text
 
 
@@ -85,7 +86,8 @@ def test_sign_refuses_a_break_glass_release_with_an_explanation_and_no_output(ru
 def test_a_malformed_or_oversized_sign_request_is_refused(run: Run, given: bytes) -> None:
     run(CREATE)
     refused = run("release-key sign quorumseal-release-key", given)
-    assert (refused.out, refused.exit in (2, 3)) == ("", True)
+    assert refused.out == ""
+    assert refused.exit in (2, 3)
 
 
 def test_create_reports_a_missing_trust_file_a_bad_directory_and_another_organization(run: Run) -> None:

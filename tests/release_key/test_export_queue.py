@@ -32,9 +32,12 @@ class ExporterHarness:
     """A coordinator that publishes into a directory, and an exporter that signs releases."""
 
     def __init__(self, grpc_org: GrpcOrg, web: Path) -> None:
-        self.org, self.web, self.bundle_writer = grpc_org, web, BundleWriter(grpc_org.writer, [web])
+        self.org = grpc_org
+        self.web = web
+        self.bundle_writer = BundleWriter(grpc_org.writer, [web])
         self.host = ServiceContext(grpc_org.writer, self.bundle_writer, Path("coordinator.toml"))
-        self.failing, self.signed = set[str](), list[str]()
+        self.failing = set[str]()
+        self.signed = list[str]()
         self.use_key("release")
 
     def use_key(self, label: str) -> None:
@@ -88,7 +91,8 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     site.work()
     assert site.directories() == {"widget@1.0.signatures", "widget@2.0.signatures"}
     published = site.org.link("dan").get_published(first.digest)
-    assert (published.raw_signatures, published.signing_delay) == (b"release", None)
+    assert published.raw_signatures == b"release"
+    assert published.signing_delay is None
 
     site.revoke("1.0", first)
     assert site.host.published(first.digest).raw_signatures == b""  # The exporter has not run yet.
@@ -101,7 +105,8 @@ def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_r
     site: ExporterHarness,
 ) -> None:
     site.failing = {"widget@1.0"}
-    first, second = site.release("1.0"), site.release("2.0")
+    first = site.release("1.0")
+    second = site.release("2.0")
     site.work()
     delay = site.host.published(first.digest).signing_delay
     assert delay == "signatures for widget@1.0: The token is unplugged"
@@ -110,7 +115,8 @@ def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_r
 
     site.revoke("1.0", first)
     site.work()
-    assert (site.directories(), site.bundle_writer.obstacles()) == ({"widget@2.0.signatures"}, [])
+    assert site.directories() == {"widget@2.0.signatures"}
+    assert site.bundle_writer.obstacles() == []
 
 
 def test_a_failed_export_is_retried_with_the_current_key(site: ExporterHarness) -> None:
@@ -126,7 +132,8 @@ def test_a_failed_export_is_retried_with_the_current_key(site: ExporterHarness) 
 def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
     site: ExporterHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    first, second = site.release("1.0"), site.release("2.0")
+    first = site.release("1.0")
+    second = site.release("2.0")
     site.work()
 
     def fail_for_first(parent: str, release: str, files: Mapping[str, bytes]) -> None:
@@ -142,7 +149,8 @@ def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
     assert [error.code for error in site.bundle_writer.obstacles()] == ["service.failed"]
     assert site.directories() == {"widget@1.0.signatures"}
     site.work()
-    assert (site.directories(), site.bundle_writer.obstacles()) == (set(), [])
+    assert site.directories() == set()
+    assert site.bundle_writer.obstacles() == []
 
 
 def test_exported_files_are_restored_to_a_deleted_publish_directory(site: ExporterHarness) -> None:

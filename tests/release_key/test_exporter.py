@@ -39,11 +39,11 @@ class SignatureExporterHarness:
     """A coordinator whose signing host runs in this process."""
 
     def __init__(self, grpc_org: GrpcOrg, directory: Path) -> None:
-        self.org, self.directory, self.key = grpc_org, directory, "release"
-        self.bundle_writer, self.settings = (
-            BundleWriter(grpc_org.writer, [directory / "web"]),
-            directory / "coordinator.toml",
-        )
+        self.org = grpc_org
+        self.directory = directory
+        self.key = "release"
+        self.bundle_writer = BundleWriter(grpc_org.writer, [directory / "web"])
+        self.settings = directory / "coordinator.toml"
         self.host = ServiceContext(grpc_org.writer, self.bundle_writer, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
         create_host_state(directory, replace(InMemoryOrg().trust, root=grpc_org.state.root.digest))
@@ -105,7 +105,8 @@ def test_signatures_are_withdrawn_when_an_approver_key_or_the_release_key_is_rev
     site.release()
     assert site.work()
     site.change(**changes)
-    assert (site.work(), site.troubles) == ({}, "")
+    assert site.work() == {}
+    assert site.troubles == ""
 
 
 def test_signatures_stay_after_an_approver_leaves_but_a_new_release_key_cannot_sign_again(
@@ -119,7 +120,8 @@ def test_signatures_stay_after_an_approver_leaves_but_a_new_release_key_cannot_s
     assert site.work() == {}
     assert "do not form a quorum under the active policy" in site.troubles
     monkeypatch.setattr(site.host, "now", lambda: now() + 8 * DAY)
-    assert (site.work(), site.troubles) == ({}, "")
+    assert site.work() == {}
+    assert site.troubles == ""
 
 
 def test_a_new_release_key_signs_existing_valid_releases(site: SignatureExporterHarness) -> None:
@@ -138,7 +140,8 @@ def test_a_stale_status_is_refreshed_and_signing_waits_for_the_witnesses(
     size = site.org.state.size
     with monkeypatch.context() as patch:
         patch.setattr(signature_exporter, "MAX_STATUS_AGE", timedelta(0))
-        assert (site.work(), site.org.state.size) == ({}, size + 1)
+        assert site.work() == {}
+        assert site.org.state.size == size + 1
     assert "cannot sign until the witnesses" in site.troubles
     site.org.witness()
     assert site.work()
@@ -215,7 +218,8 @@ def test_a_process_group_that_macos_refuses_to_signal_does_not_hide_the_real_err
         kill_group(group, signal)
         raise PermissionError
 
-    request, kill_group = SignRequest(bundle=b"x", status=b"x"), os.killpg
+    request = SignRequest(bundle=b"x", status=b"x")
+    kill_group = os.killpg
     flood = partial(signing_protocol.request_signatures, ["yes"], request)
     usual = error_of(flood)
     monkeypatch.setattr(os, "killpg", kill_like_macos)

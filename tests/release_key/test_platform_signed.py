@@ -50,7 +50,8 @@ VERIFY = "verify signed --trust trust.json --platform-signed"
 
 def special(name: str, kind: bytes) -> Member:
     member = tarfile.TarInfo(name)
-    member.type, member.linkname = kind, "/etc/passwd"
+    member.type = kind
+    member.linkname = "/etc/passwd"
     return member, b""
 
 
@@ -102,7 +103,8 @@ def test_concurrent_callers_never_run_two_scripts_at_once(site: PlatformSigningH
 
 def test_a_script_cannot_be_used_without_saying_when_it_was_set_up(site: PlatformSigningHost) -> None:
     refused = site.run("release-key sign . --script sign")
-    assert (refused.exit, "--script requires --since" in refused.text) == (2, True)
+    assert refused.exit == 2
+    assert "--script requires --since" in refused.text
 
 
 @pytest.mark.parametrize("product", ["widget", "gadget"])
@@ -143,7 +145,8 @@ def test_sign_returns_files_that_verify_accepts_only_with_the_platform_signed_op
     assert "--status" in site.run(VERIFY).text  # the key is newer than the bundle
     Path("status.json").write_bytes(site.org.status_file())
     shown = site.run(VERIFY)
-    assert (shown.exit, shown.out[0]) == (0, "!")
+    assert shown.exit == 0
+    assert shown.out[0] == "!"
     assert (
         "signed is widget 1.0 with platform signatures added, according to acme's release key" in shown.text
     )
@@ -152,7 +155,8 @@ def test_sign_returns_files_that_verify_accepts_only_with_the_platform_signed_op
     assert told["release_key"] == key.fingerprint
     for path in "signed", "signed/widget.exe":
         refused = site.run(f"verify {path} --trust trust.json")
-        assert (refused.exit, "add --platform-signed" in refused.text) == (3, True)
+        assert refused.exit == 3
+        assert "add --platform-signed" in refused.text
 
 
 def test_the_script_gets_each_file_alone_under_a_harmless_name_and_each_image_by_its_digest(
@@ -195,8 +199,10 @@ def test_the_script_does_not_run_unless_the_archive_has_exactly_the_approved_fil
 
 
 def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: PlatformSigningHost) -> None:
-    whole, huge = site.pack(site.release()), tarfile.TarInfo("widget.exe")
-    huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
+    whole = site.pack(site.release())
+    huge = tarfile.TarInfo("widget.exe")
+    huge.size = archive.MAX_FILE_BYTES + 1
+    start = whole.index(b"widget.exe\0")
     for given in b"", b"x" * 9999, tar_of([]), whole[:700], whole[: start + 513], gzip.compress(whole):
         assert site.refuse(given).code_and_cause == "sign.input"
     assert "is larger than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
@@ -256,7 +262,8 @@ def test_the_script_does_not_run_for_a_bundle_without_a_quorum(site: PlatformSig
 def test_signing_is_aborted_if_the_host_learns_of_a_revocation_midway(
     site: PlatformSigningHost, checks: int, started: bool
 ) -> None:
-    given, other = site.pack(site.release()), site.org.release("2.0")
+    given = site.pack(site.release())
+    other = site.org.release("2.0")
     site.org.release(action="revoke", artifacts=())
     news = SignRequest(bundle=site.org.bundle(other), status=site.org.status_file())
     looks = iter(range(9))
@@ -436,7 +443,8 @@ def test_platform_signed_verification_applies_other_options_and_reports_only_cha
         Path("signed", TEXT[0]), trust="trust.json", bundle=f"signed/{BUNDLE}", platform_signed=True
     )
     changed = quorumseal.verify("signed/widget.exe", trust="trust.json", platform_signed=True)
-    assert (unchanged.platform_signed, changed.platform_signed) == ((), ("signed/widget.exe",))
+    assert unchanged.platform_signed == ()
+    assert changed.platform_signed == ("signed/widget.exe",)
 
 
 def test_platform_signed_verification_names_every_file_that_is_not_part_of_the_release(

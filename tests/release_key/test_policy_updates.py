@@ -33,7 +33,8 @@ def signed_policy(org: InMemoryOrg) -> SignedPolicy:
 def test_former_administrators_cannot_change_the_signing_host_policy_after_a_root_change(
     tmp_path: Path,
 ) -> None:
-    keeper, forgers = ReleaseKeyHarness(tmp_path), InMemoryOrg(release_keys=listing(), rules=RULES)
+    keeper = ReleaseKeyHarness(tmp_path)
+    forgers = InMemoryOrg(release_keys=listing(), rules=RULES)
     keeper.org.change("alice bob carol dan", ROOT_WITHOUT_FOUNDERS)
     assert adopt_policy(signed_policy(keeper.org), tmp_path) == keeper.org.state.policy
     memory = (tmp_path / STATE_FILE_NAME).read_bytes()

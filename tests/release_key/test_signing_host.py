@@ -146,7 +146,8 @@ def test_signing_needs_a_status_that_lists_the_release_and_was_witnessed_within_
 ) -> None:
     org = keeper.org
     org.cosign_checkpoint()
-    earlier, asked = org.status_file(), org.release()
+    earlier = org.status_file()
+    asked = org.release()
     assert error(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
     org.wait(121 * MINUTE)
     assert error(keeper, keeper.question(asked)) == "status.stale"
@@ -199,7 +200,8 @@ def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper:
         (as_image, RELEASED_IMAGE, b"-files"),
     ):
         signed = b"".join(messages_of("acme", asked, POLICY, keeper.key.public))
-        assert (said.encode() in signed, unsaid in signed) == (True, False)
+        assert said.encode() in signed
+        assert unsaid not in signed
     assert "images.json" not in keeper.files(as_file)
     [image] = json.loads(keeper.files(as_image)["images.json"])["images"]
     identity = json.loads(image["signatures"][0]["payload"])["critical"]["identity"]

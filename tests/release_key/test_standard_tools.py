@@ -60,7 +60,8 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
     """skopeo verifies with podman's library. The image is in a directory, so no registry is needed."""
-    config, kind = hashlib.sha256(b"{}").hexdigest(), "application/vnd.oci.image.config.v1+json"
+    config = hashlib.sha256(b"{}").hexdigest()
+    kind = "application/vnd.oci.image.config.v1+json"
     described = {"mediaType": kind, "digest": f"sha256:{config}", "size": 2}
     manifest = json.dumps({"schemaVersion": 2, "config": described, "layers": []}).encode()
     keeper = ReleaseKeyHarness(tmp_path, label)

@@ -23,10 +23,8 @@ def test_the_setup_steps_that_create_prints_work_and_a_revocation_withdraws_the_
     checks, compare = set_up_release_key(team)
 
     team.release("1.0")
-    downloads, published = (
-        team.computer("consumer"),
-        team.computer(OPERATOR) / "web" / "widget@1.0.signatures",
-    )
+    downloads = team.computer("consumer")
+    published = team.computer(OPERATOR) / "web" / "widget@1.0.signatures"
     eventually(published.exists)
     team.publish("widget@1.0")
     shutil.copytree(downloads / published.name, downloads, dirs_exist_ok=True)
@@ -64,7 +62,8 @@ def test_a_new_policy_reaches_the_signing_host_without_a_release_with_a_warning_
 
     unreachable = directory.rename(directory.with_name("unreachable"))
     result = renew_policy()
-    assert (result.exit, "the signing host for widget has not received" in result.text) == (5, True)
+    assert result.exit == 5
+    assert "the signing host for widget has not received" in result.text
     assert warning in team.run("carol", "doctor").text
     assert warning in team.run(OPERATOR, "doctor", exit_code=None).text
 

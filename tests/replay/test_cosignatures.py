@@ -39,13 +39,16 @@ def awaited(org: InMemoryOrg) -> list[str]:
 def test_a_release_is_published_once_a_threshold_of_witnesses_has_cosigned_at_any_checkpoints() -> None:
     org = InMemoryOrg(log=witnessed_log(threshold=2))
     first = org.release()
-    assert (awaited(org), answer(org.bundle, first)) == (["bob", "carol"], "release.unwitnessed")
+    assert awaited(org) == ["bob", "carol"]
+    assert answer(org.bundle, first) == "release.unwitnessed"
     assert make_status(org.state, org.store, org.prove, at=org.now) is None
     second = org.release("2.0", witness="bob")
-    assert (verdict(org, first), org.ceremony_state_of(second).is_witnessed) == (OK, False)
+    assert verdict(org, first) == OK
+    assert org.ceremony_state_of(second).is_witnessed is False
     assert awaited(org) == ["alice", "carol"]
     org.cosign_checkpoint("carol")
-    assert (verdict(org, second), awaited(org)) == (OK, [])
+    assert verdict(org, second) == OK
+    assert awaited(org) == []
     assert cosigns(org, org.cosignature("alice")) == "needless"
 
 
@@ -55,16 +58,19 @@ def test_a_late_cosignature_covers_only_the_commits_in_its_checkpoint() -> None:
     note = org.cosignature("alice")
     second = org.release("2.0", witness="")
     assert [cosigns(org, note), cosigns(org, note)] == [OK, "needless"]
-    assert (verdict(org, first), org.ceremony_state_of(second).is_witnessed) == (OK, False)
+    assert verdict(org, first) == OK
+    assert org.ceremony_state_of(second).is_witnessed is False
     assert len(open_status(org.status_file(), org.trust).commits) == 1
 
 
 def test_an_invalid_cosignature_never_marks_a_release_as_witnessed() -> None:
-    org, fork = InMemoryOrg(), InMemoryOrg()
+    org = InMemoryOrg()
+    fork = InMemoryOrg()
     asked = org.release(witness="")
     fork.release("2.0", witness="")
     org.block("carol", "carol")
-    true, checkpoint = org.cosignature("alice"), org.checkpoint()
+    true = org.cosignature("alice")
+    checkpoint = org.checkpoint()
     by_another_key = (
         checkpoint + cosign(org.state.checkpoint, secret("thief"), "acme/alice", at=START).encode()
     )
@@ -83,8 +89,10 @@ def test_an_invalid_cosignature_never_marks_a_release_as_witnessed() -> None:
     for note in false:
         org.force("note", {"cosigned": note.decode(errors="replace")})
     org.force("note", {"cosigned": true.decode()}, asked)
-    assert (org.ceremony_state_of(asked).witnessed, awaited(org)) == ({}, ["alice", "bob"])
-    assert (cosigns(org, true), verdict(org, asked)) == (OK, OK)
+    assert org.ceremony_state_of(asked).witnessed == {}
+    assert awaited(org) == ["alice", "bob"]
+    assert cosigns(org, true) == OK
+    assert verdict(org, asked) == OK
 
 
 @pytest.mark.parametrize("end", ["request", "policy"])
@@ -204,7 +212,9 @@ def test_witnessed_since_finds_new_bundles_even_if_they_were_witnessed_out_of_or
             ceremony_state.request.version for ceremony_state in witnessed_since(org.store, position)
         )
 
-    assert (since(0), since(bookmark), since(org.state.size)) == ("12345", "35", "")
+    assert since(0) == "12345"
+    assert since(bookmark) == "35"
+    assert since(org.state.size) == ""
 
 
 def test_only_witnesses_revocations_and_policies_change_what_is_published() -> None:

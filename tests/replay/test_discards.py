@@ -75,7 +75,8 @@ def test_the_cosignatures_at_the_end_of_a_log_are_no_loss_even_if_a_new_log_foll
 
 
 def test_a_history_that_repeats_every_effective_entry_without_the_cosignatures_does_not_contain_it() -> None:
-    honest, forged = InMemoryOrg(), InMemoryOrg()
+    honest = InMemoryOrg()
+    forged = InMemoryOrg()
     for org, witness in (honest, "alice"), (forged, ""):
         org.release(witness=witness)
         org.force("note")
@@ -83,7 +84,8 @@ def test_a_history_that_repeats_every_effective_entry_without_the_cosignatures_d
 
 
 def test_a_decision_after_the_split_is_lost_even_if_the_kept_history_repeats_it_later() -> None:
-    one, other = InMemoryOrg(), InMemoryOrg()
+    one = InMemoryOrg()
+    other = InMemoryOrg()
     other.force("note")
     for org in one, other:
         org.release(witness="")

@@ -23,7 +23,8 @@ def test_a_backward_search_excludes_both_bounds() -> None:
 
 def test_only_the_policies_that_add_or_drop_a_key_are_found() -> None:
     org = InMemoryOrg()
-    usual, erin = org.state.policy.signers, signer("erin", "security")
+    usual = org.state.policy.signers
+    erin = signer("erin", "security")
     for added in [erin], [erin], [], []:
         org.change(signers=(*usual, *added))
     policies = all_policies(org.store)

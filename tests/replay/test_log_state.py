@@ -60,8 +60,10 @@ def test_replay_with_a_snapshot_reload_after_each_entry_matches_the_conformance_
 ) -> None:
     # The seal is not part of the specification, so the cases have none. test_seals.py covers it.
     monkeypatch.setattr("quorumseal.replay.log_state._check_new_log", lambda *_: None)
-    told, store = LOGS[name], MemoryStore()
-    at, state = read_instant(told["at"]), None
+    told = LOGS[name]
+    store = MemoryStore()
+    at = read_instant(told["at"])
+    state = None
     try:
         for line in told["entries"]:
             entry = read_entry(line.encode())
@@ -98,7 +100,8 @@ def busy_org() -> InMemoryOrg:
 
 
 def test_replaying_the_log_or_loading_a_snapshot_gives_the_same_state_as_the_writer() -> None:
-    org, store = busy_org(), MemoryStore()
+    org = busy_org()
+    store = MemoryStore()
     first, *others = (stored.entry for stored in org.store.entries)
     state = start_log(first, store, pinned=None, at=org.now)
     assert org.state.root.digest not in state.signed.root_digests
@@ -106,7 +109,8 @@ def test_replaying_the_log_or_loading_a_snapshot_gives_the_same_state_as_the_wri
         state = append_entry(state, entry, store, at=org.now)
     assert org.state.root.digest in state.signed.root_digests
     assert reread(state, store) == org.state
-    assert (state.witness_state.outcomes, state.witness_state.opened) == ((), {})
+    assert state.witness_state.outcomes == ()
+    assert state.witness_state.opened == {}
     assert answer(read_snapshot, write_snapshot(state), MemoryStore()) == "policy.unknown"
     assert (
         answer(
@@ -156,12 +160,14 @@ def test_a_log_with_unreadable_policy_settings_can_still_be_replayed() -> None:
         PolicyFixture.create_first(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
     state = start_log(first, MemoryStore(), pinned=None, at=START)
-    assert (isinstance(state.settings, Unreadable), agent_keys_of(state.policy)) == (True, ())
+    assert isinstance(state.settings, Unreadable)
+    assert agent_keys_of(state.policy) == ()
 
 
 def test_an_unknown_forged_misplaced_or_invalid_note_does_not_change_the_state() -> None:
     org = InMemoryOrg()
-    other, asked = org.submit_request(version="2.0"), org.submit_request()
+    other = org.submit_request(version="2.0")
+    asked = org.submit_request()
     longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
     block = KeyBlock(
         signer="carol", signed_at=START, policy=asked.policy, owner="carol", keys=frozenset({key("carol").id})

@@ -18,7 +18,8 @@ from tests.harness.documents import START
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 
 FILES = frozenset({bytes(32), b"\x01" * 32})
-RELEASE, OTHER_RELEASE = Outcome(commit=digest_of(b"1")), Outcome(commit=digest_of(b"2"))
+RELEASE = Outcome(commit=digest_of(b"1"))
+OTHER_RELEASE = Outcome(commit=digest_of(b"2"))
 REVOCATION = Outcome(
     commit=digest_of(b"3"), revocation=Revocation(product="app", version="1.0", artifacts=FILES)
 )
@@ -49,7 +50,8 @@ def org_that_inherited(*outcomes: Outcome) -> InMemoryOrg:
 )
 def test_inherited_outcomes_match_the_list_that_the_kernel_verified(outcomes: tuple[Outcome, ...]) -> None:
     org = org_that_inherited(*outcomes)
-    inherited, commits = org.state.inherited, [outcome.commit for outcome in outcomes]
+    inherited = org.state.inherited
+    commits = [outcome.commit for outcome in outcomes]
     assert outcomes_of(org.state, org.store) == outcomes
     assert inherited.revocations == tuple(outcome for outcome in outcomes if outcome.revocation)
     heads = {head: count for count, head in enumerate(heads_of(outcomes))}
@@ -60,7 +62,9 @@ def test_loading_a_state_and_its_revocations_parses_no_inherited_release(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     org = org_that_inherited(RELEASE, REVOCATION)
-    snapshot, find, parsed = write_snapshot(org.state), MemoryStore.find, []
+    snapshot = write_snapshot(org.state)
+    find = MemoryStore.find
+    parsed = []
 
     def read(data: bytes) -> Entry:
         parsed.append(data)
@@ -94,7 +98,8 @@ def test_a_damaged_policy_entry_is_an_error(part: bytes) -> None:
 
 
 def test_a_stored_entry_is_parsed_once_and_only_when_it_is_used() -> None:
-    original, read = InMemoryOrg().store.entries[0], Mock(side_effect=read_entry)
+    original = InMemoryOrg().store.entries[0]
+    read = Mock(side_effect=read_entry)
     stored = StoredEntry(0, original.data, read)
     assert {stored} == {original}
     assert stored not in (StoredEntry(1, original.data), StoredEntry(0, b"{}"), original.data)

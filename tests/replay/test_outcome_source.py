@@ -10,7 +10,9 @@ from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 
 
 def test_a_head_is_current_exactly_if_it_does_not_precede_the_last_policy() -> None:
-    org, candidates, settled = InMemoryOrg(), {digest_of(b"unknown")}, 0
+    org = InMemoryOrg()
+    candidates = {digest_of(b"unknown")}
+    settled = 0
     for number, step in enumerate(
         ["release", "release", "policy", "release", "log", "release", "policy", "retire", "release", "policy"]
     ):
@@ -23,7 +25,8 @@ def test_a_head_is_current_exactly_if_it_does_not_precede_the_last_policy() -> N
         else:
             org.change(log=log if step == "log" else org.state.policy.log)
         outcomes = outcomes_of(org.state, org.store)
-        heads, settled = heads_of(outcomes), settled if step == "release" else len(outcomes)
+        heads = heads_of(outcomes)
+        settled = settled if step == "release" else len(outcomes)
         candidates |= {*heads}
         for source in outcome_source_of(org.state, org.store), OutcomeSource.of(outcomes):
             current = {

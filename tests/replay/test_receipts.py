@@ -34,7 +34,8 @@ def test_only_the_publisher_of_a_target_can_sign_its_receipts(by: str) -> None:
 
 def test_receipts_and_publish_commands_need_an_approved_release_with_a_publisher() -> None:
     org = publishing_org()
-    released, other_product = org.release(), org.release(product="gadget")
+    released = org.release()
+    other_product = org.release(product="gadget")
     for request in org.submit_request(version="2.0"), org.release(action="hold"):
         assert report(org, request, "started") == publish(org, request) == "delivery.not_possible unapproved"
     assert (

@@ -56,7 +56,8 @@ def test_a_new_log_cannot_follow_a_log_that_was_cut_short(event: Callable[[InMem
 def test_status_entries_and_cosignatures_do_not_change_the_seal() -> None:
     org = InMemoryOrg()
     org.release(witness="")
-    size, proposal = org.state.size, propose_log(org, *outcomes_of(org.state, org.store))
+    size = org.state.size
+    proposal = propose_log(org, *outcomes_of(org.state, org.store))
     assert org.state.seal != InMemoryOrg().state.seal
     org.wait(2 * DAY)
     org.cosign_checkpoint("alice")
@@ -107,7 +108,8 @@ def test_a_new_log_cannot_make_a_retired_release_valid_again() -> None:
 
 
 def test_a_reader_cannot_start_at_a_later_log() -> None:
-    org, store = InMemoryOrg(), MemoryStore()
+    org = InMemoryOrg()
+    store = MemoryStore()
     org.adopt(propose_log(org))
     first = org.store.entries[org.state.first].entry
     assert answer(start_log, first, store, pinned=None, at=org.now) == "log.missing"

@@ -123,12 +123,14 @@ def test_a_cosignature_confirms_only_the_stops_that_its_checkpoint_includes(org:
     org.approve(org.submit_request(version="1.1"))
     before = org.cosignature("pub")
     STOPS["veto"](org)
-    veto, between = newest(org), org.cosignature("pub")
+    veto = newest(org)
+    between = org.cosignature("pub")
     STOPS["revocation"](org)
     force_cosignature(org, before)
     assert "1 of pub" in missing(org, veto)
     force_cosignature(org, between)
-    assert ("1 of pub" in missing(org, veto), "1 of pub" in missing(org)) == (False, True)
+    assert "1 of pub" not in missing(org, veto)
+    assert "1 of pub" in missing(org)
 
 
 def test_a_confirmed_stop_stays_confirmed_after_a_later_stop(org: InMemoryOrg) -> None:
@@ -140,10 +142,8 @@ def test_a_confirmed_stop_stays_confirmed_after_a_later_stop(org: InMemoryOrg) -
 
 
 def test_the_cosignature_of_a_mere_publisher_completes_no_bundle_and_no_status_file(org: InMemoryOrg) -> None:
-    witnessed, request = (
-        org.state.cosignatures.witnessed_status,
-        org.approve(org.submit_request(version="1.1")),
-    )
+    witnessed = org.state.cosignatures.witnessed_status
+    request = org.approve(org.submit_request(version="1.1"))
     STOPS["veto"](org)
     org.cosign_checkpoint("pub")
     assert due(org) == {}
@@ -282,7 +282,8 @@ def test_a_stop_in_a_finished_log_is_never_confirmed() -> None:
     veto = newest(org)
     STOPS["new log"](org)  # The recovery moves Alice, who has cosigned the release, to this branch.
     org.cosign_checkpoint(WITNESSES)
-    assert (org.state.is_confirmed(veto), org.state.is_confirmed(newest(org))) == (False, True)
+    assert org.state.is_confirmed(veto) is False
+    assert org.state.is_confirmed(newest(org)) is True
 
 
 @each_stop
@@ -311,7 +312,8 @@ def test_a_snapshot_keeps_who_lacks_a_stop(org: InMemoryOrg) -> None:
 
 @pytest.mark.parametrize("hidden", ["receipts", "key block"])
 def test_a_cosignature_on_a_branch_with_other_notes_has_no_effect(org: InMemoryOrg, hidden: str) -> None:
-    request, side = org.release("1.1"), branch_of(org)
+    request = org.release("1.1")
+    side = branch_of(org)
     if hidden == "receipts":
         assert report(side, request, "started delivered", target=PYPI.name) == OK
     else:

@@ -59,12 +59,14 @@ def test_one_unknown_field_or_value_makes_the_settings_unreadable_but_not_the_ag
     org.change_by_newer_version(notes=SIGNED_SETTINGS | changes)
     assert not has_readable_settings(org.state.policy)
     assert attempt(org, org.submit_request) == "policy.unreadable"
-    assert (agent_keys_of(org.state.policy), is_demo(org.state.policy)) == (SETTINGS.agents, False)
+    assert agent_keys_of(org.state.policy) == SETTINGS.agents
+    assert is_demo(org.state.policy) is False
     assert isinstance(read_snapshot(write_snapshot(org.state), org.store).settings, Unreadable)
 
 
 def test_notes_in_the_root_count_as_unreadable_settings() -> None:
-    org, root = InMemoryOrg(), replace(ROOT, notes={"future_setting": True})
+    org = InMemoryOrg()
+    root = replace(ROOT, notes={"future_setting": True})
     assert attempt(org, org.change, root=root) == "proposal.unreadable"
     org.change_by_newer_version(root=root)
     assert attempt(org, org.submit_request) == "policy.unreadable"
@@ -106,7 +108,8 @@ def test_blocks_begin_and_end_in_the_same_way_under_unreadable_settings() -> Non
 
 
 def test_a_coordinator_admits_no_extension_but_a_replica_follows_a_logged_one(org: InMemoryOrg) -> None:
-    request, later = org.force_request(version="2.0"), org.now + 4 * DAY
+    request = org.force_request(version="2.0")
+    later = org.now + 4 * DAY
     extension = sign(
         Extension(signer="rita", signed_at=org.now, request=request.digest, deadline=later), "rita"
     )
@@ -140,20 +143,21 @@ def test_a_request_with_unreadable_notes_is_neither_approved_nor_committed_and_s
 
 
 def test_a_rejection_with_unreadable_notes_counts_and_keeps_its_texts() -> None:
-    org, reason = InMemoryOrg(), digest_of(b"why")
-    request, notes = org.submit_request(), {"reason": reason, "future_field": "text"}
+    org = InMemoryOrg()
+    reason = digest_of(b"why")
+    request = org.submit_request()
+    notes = {"reason": reason, "future_field": "text"}
     rejection = org.declare(
         Rejection, "bob", request=request.digest, roles=frozenset({"engineering"}), notes=notes
     )
-    assert (attachments_of(rejection), org.ceremony_state_of(request).objectors) == (
-        frozenset({reason}),
-        {"bob"},
-    )
+    assert attachments_of(rejection) == frozenset({reason})
+    assert org.ceremony_state_of(request).objectors == {"bob"}
     assert org.ceremony_state_of(org.approve(request)).is_committed
 
 
 def test_a_declaration_with_notes_is_refused_unless_it_is_a_block() -> None:
-    org, notes = InMemoryOrg(), {"future_field": 1}
+    org = InMemoryOrg()
+    notes = {"future_field": 1}
     request = org.submit_request()
     assert (
         attempt(

@@ -96,9 +96,11 @@ def test_only_the_note_makes_a_requesters_rejection_in_a_veto_role_a_cancellatio
     cancels: bool, ending: str, objectors: set[str]
 ) -> None:
     org = InMemoryOrg()
-    other, own = org.submit_request(), org.submit_request("ci", on_behalf_of="carol")
+    other = org.submit_request()
+    own = org.submit_request("ci", on_behalf_of="carol")
     org.submit(rejection("carol", own, org.now, ROLES, notes={"cancels": cancels, "future": 1}))
-    assert (org.ceremony_state_of(own).ending, org.ceremony_state_of(own).objectors) == (ending, objectors)
+    assert org.ceremony_state_of(own).ending == ending
+    assert org.ceremony_state_of(own).objectors == objectors
     assert (other.digest in org.state.open_ceremonies) == cancels
 
 

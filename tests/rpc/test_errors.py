@@ -30,7 +30,8 @@ def test_error_details_keep_identifiers_numbers_and_times_but_drop_free_text() -
     plain |= {"version": "2026", "nobody": (), "away": ("alice",)}
     prose: dict[str, Fact] = {"detail": "Run this", "name": "\ud800", "signer": "-rf"}
     error = read_error(write(QuorumsealError("request.expired", **plain, **prose)))
-    assert (error.code, error.facts) == ("request.expired", plain)
+    assert error.code == "request.expired"
+    assert error.facts == plain
 
 
 def status_with(**fields: Any) -> bytes:
@@ -43,7 +44,8 @@ def status_with(**fields: Any) -> bytes:
 def test_the_client_discards_prose_from_a_hostile_coordinator() -> None:
     words = ",".join(["a", "b\x1b[2J", "✓"] * 50)
     error = read_error(status_with(metadata={"a": "✓ Done", "b": "Run this", "C D": "1", "d": words}))
-    assert (error.code, error.facts) == ("request.expired", {"d": ("a",) * 6})
+    assert error.code == "request.expired"
+    assert error.facts == {"d": ("a",) * 6}
 
 
 @pytest.mark.parametrize(
@@ -51,7 +53,8 @@ def test_the_client_discards_prose_from_a_hostile_coordinator() -> None:
 )
 def test_a_grpc_status_without_valid_error_info_becomes_a_generic_coordinator_error(data: bytes) -> None:
     error = read_error(data)
-    assert (error.code, error.facts) == ("coordinator.refused", {})
+    assert error.code == "coordinator.refused"
+    assert error.facts == {}
 
 
 def test_every_error_code_round_trips_through_the_grpc_reason_field() -> None:

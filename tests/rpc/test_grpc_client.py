@@ -35,7 +35,9 @@ class ScriptedCoordinator(grpc.GenericRpcHandler):
 
     def __init__(self) -> None:
         self.answers: list[Message | bytes | QuorumsealError | None] = []
-        self.calls, self.address, self.over = 0, "", threading.Event()
+        self.calls = 0
+        self.address = ""
+        self.over = threading.Event()
 
     def service(self, handler_call_details: object) -> Any:  # noqa: ARG002
         return grpc.unary_unary_rpc_method_handler(self._answer)
@@ -49,7 +51,8 @@ class ScriptedCoordinator(grpc.GenericRpcHandler):
         )
 
     def _answer(self, _: bytes, context: grpc.ServicerContext) -> bytes:
-        answer, self.calls = self.answers[min(self.calls, len(self.answers) - 1)], self.calls + 1
+        answer = self.answers[min(self.calls, len(self.answers) - 1)]
+        self.calls = self.calls + 1
         if answer is None:
             wait_for_event(self.over)
             return b""
@@ -112,7 +115,8 @@ def test_a_malformed_response_is_refused_without_echoing_its_contents(
 ) -> None:
     with liar.link(answer) as transport:
         error = error_of(call, transport)
-    assert (error.code, error.facts) == ("coordinator.response", {})
+    assert error.code == "coordinator.response"
+    assert error.facts == {}
 
 
 @pytest.mark.slow
@@ -141,7 +145,8 @@ def test_the_client_fails_over_to_a_reachable_address_and_retries_only_temporary
     with liar.link(
         QuorumsealError(first), QuorumsealError("invitation.used"), before=f"{NOBODY},", patience=60
     ) as transport:
-        assert (error_of(pending, transport).code, liar.calls) == (code, calls)
+        assert error_of(pending, transport).code == code
+        assert liar.calls == calls
 
 
 def test_retries_against_a_busy_coordinator_stop_at_the_timeout(liar: ScriptedCoordinator) -> None:
@@ -155,7 +160,8 @@ def test_an_rpc_is_not_retried_after_a_timeout(
 ) -> None:
     monkeypatch.setattr(grpc_client, "CALL_SECONDS", 1)
     with liar.link(STALL, patience=60) as transport:
-        assert (error_of(read, transport).facts["cause"], liar.calls) == ("slow", 1)
+        assert error_of(read, transport).facts["cause"] == "slow"
+        assert liar.calls == 1
 
 
 def test_all_rpcs_and_addresses_share_one_time_budget_that_the_caller_can_extend(

@@ -36,7 +36,8 @@ def test_an_invitation_round_trips_and_its_key_depends_on_the_name_and_organizat
 )
 def test_a_malformed_invitation_is_refused_without_being_echoed(line: str) -> None:
     error = error_of(read_invitation, line)
-    assert (error.code, error.facts) == ("invitation.malformed", {})
+    assert error.code == "invitation.malformed"
+    assert error.facts == {}
 
 
 def test_the_fingerprint_of_a_chain_is_that_of_its_first_certificate() -> None:

@@ -79,7 +79,8 @@ def test_a_request_is_refused_if_its_required_approvals_would_exceed_the_size_li
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(admission, "MAX_QUORUM_BYTES", 20_000)
-    assert (asks(InMemoryOrg(), **files(5)), asks(InMemoryOrg(), **files(15))) == (OK, "request.too_large")
+    assert asks(InMemoryOrg(), **files(5)) == OK
+    assert asks(InMemoryOrg(), **files(15)) == "request.too_large"
 
 
 def test_an_unsigned_draft_gets_the_same_admission_errors_as_a_signed_statement() -> None:
@@ -147,7 +148,8 @@ def test_repeatedly_requesting_and_canceling_hits_a_daily_limit_per_requester(
     org = InMemoryOrg()
     for _ in range(2):
         org.reject(org.submit_request(), "rita")
-    assert (asks(org, version="2"), asks(org, "bob", version="2")) == ("request.quota failed_requests", OK)
+    assert asks(org, version="2") == "request.quota failed_requests"
+    assert asks(org, "bob", version="2") == OK
     org.wait(DAY - MINUTE)
     assert asks(org, version="2") == OK
 
@@ -189,7 +191,8 @@ def test_new_release_requests_are_refused_while_too_many_commits_are_unwitnessed
     monkeypatch.setattr(admission, "MAX_UNWITNESSED_COMMITS", 1)
     org = InMemoryOrg()
     org.release(witness="")
-    assert (asks(org, version="2"), asks(org, action="hold")) == ("request.no_witness", OK)
+    assert asks(org, version="2") == "request.no_witness"
+    assert asks(org, action="hold") == OK
     org.cosign_checkpoint()
     assert asks(org, version="2") == OK
 
@@ -249,7 +252,8 @@ def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
         "decision.final",
     ) * 2
     assert rejects(org, asked, "ci") == "decision.not_allowed no_role"
-    assert (rejects(org, asked, "carol"), approves(org, asked, "dan")) == (OK, "ceremony.vetoed")
+    assert rejects(org, asked, "carol") == OK
+    assert approves(org, asked, "dan") == "ceremony.vetoed"
 
 
 def test_a_veto_dated_in_the_future_is_still_admitted() -> None:
@@ -260,10 +264,8 @@ def test_a_veto_dated_in_the_future_is_still_admitted() -> None:
 def test_a_passkey_can_veto_but_not_approve_a_break_glass_request() -> None:
     org = InMemoryOrg()
     asked = org.submit_request(action="break-glass")
-    assert (approves(org, asked, "bob/phone"), rejects(org, asked, "bob/phone")) == (
-        "statement.passkey",
-        OK,
-    )
+    assert approves(org, asked, "bob/phone") == "statement.passkey"
+    assert rejects(org, asked, "bob/phone") == OK
 
 
 def test_a_statement_with_the_wrong_signer_or_for_an_unknown_request_is_refused() -> None:

@@ -24,7 +24,8 @@ def test_the_break_glass_veto_window_starts_at_the_quorum_and_later_approvals_do
     org.wait(WINDOW - TICK)
     org.approve(asked, "dan")
     assert who_could_veto(org.ceremony_state_of(asked).ceremony, frozenset()) == ("bob",)
-    assert (org.ceremony_state_of(asked).ending, next_timer_at(org.state)) == (None, met + WINDOW)
+    assert org.ceremony_state_of(asked).ending is None
+    assert next_timer_at(org.state) == met + WINDOW
     org.wait(TICK)
     assert org.ceremony_state_of(asked).is_committed
 

@@ -24,12 +24,11 @@ def test_a_request_timeout_occurs_at_its_deadline_or_when_the_policy_expires() -
     ):
         asked = org.submit_request()
         org.wait(end - org.now - TICK)
-        assert (org.ceremony_state_of(asked).ending, next_timer_at(org.state)) == (None, end)
+        assert org.ceremony_state_of(asked).ending is None
+        assert next_timer_at(org.state) == end
         org.wait(TICK)
-        assert (org.ceremony_state_of(asked).ending, org.ceremony_state_of(asked).ended_at) == (
-            EndReason.EXPIRED,
-            end,
-        )
+        assert org.ceremony_state_of(asked).ending == EndReason.EXPIRED
+        assert org.ceremony_state_of(asked).ended_at == end
 
 
 def test_an_approval_logged_after_the_timeout_does_not_approve_the_request() -> None:

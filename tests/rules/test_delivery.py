@@ -56,7 +56,8 @@ def test_an_approved_release_is_delivered_once_a_witness_has_cosigned_it() -> No
     report(org, request, "started")
     assert status(org, request) == "delivering"
     report(org, request, "delivered")
-    assert (status(org, request), delivery(org, request).at) == ("delivered", org.now)
+    assert status(org, request) == "delivered"
+    assert delivery(org, request).at == org.now
 
 
 def test_only_approved_releases_of_products_with_a_publisher_have_deliveries() -> None:
@@ -143,7 +144,8 @@ def test_a_publish_command_from_a_person_outside_the_quorum_has_no_effect() -> N
 
 def test_a_publish_command_under_an_earlier_policy_has_no_effect() -> None:
     org = publishing_org()
-    request, earlier = org.release(), org.state.policy.digest
+    request = org.release()
+    earlier = org.state.policy.digest
     assert publish(org, request) == OK
     org.change()
     assert publish(org, request, policy=earlier) == "statement.policy"
@@ -190,7 +192,9 @@ def test_blocking_a_key_cancels_its_publish_command_but_a_spare_key_can_give_ano
 @pytest.mark.parametrize("action", ["revoke", "hold"])
 def test_an_open_request_to_stop_a_release_pauses_its_delivery(action: str) -> None:
     org = publishing_org()
-    request, same_file, other = org.release(), org.release("1.1", artifacts=(subject(),)), org.release("2.0")
+    request = org.release()
+    same_file = org.release("1.1", artifacts=(subject(),))
+    other = org.release("2.0")
     org.release(product="gadget")
     org.submit_request(action=action, product="gadget")
     org.submit_request(version="3.0", artifacts=(subject(),))
@@ -399,11 +403,13 @@ def test_a_version_that_is_released_with_other_files_has_two_deliveries() -> Non
     report(org, revoked, "started delivered")
     org.release(action="revoke")
     fixed = release_again(org, artifacts=(subject(content=b"fixed"),))
-    assert (status(org, revoked), status(org, fixed)) == ("withdrawing due", "pending due")
+    assert status(org, revoked) == "withdrawing due"
+    assert status(org, fixed) == "pending due"
     report(org, revoked, "not-withdrawn")
     report(org, fixed, "started delivered")
     org.wait(HOUR)
-    assert (status(org, revoked), status(org, fixed)) == ("not-withdrawn", "delivered")
+    assert status(org, revoked) == "not-withdrawn"
+    assert status(org, fixed) == "delivered"
 
 
 def test_withdrawn_files_are_delivered_again_if_the_revocation_is_lifted() -> None:
@@ -417,7 +423,9 @@ def test_withdrawn_files_are_delivered_again_if_the_revocation_is_lifted() -> No
 
 def test_a_hold_a_revoked_key_and_an_expired_break_glass_release_withdraw_nothing() -> None:
     org = publishing_org(break_glass=True)
-    held, emergency, other = org.release(), org.release("2.0", "break-glass"), org.release("3.0")
+    held = org.release()
+    emergency = org.release("2.0", "break-glass")
+    other = org.release("3.0")
     for request in held, emergency, other:
         report(org, request, "started failed")
     org.release(action="hold")
@@ -473,12 +481,16 @@ def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_nume
 
     org.release("90.0", "break-glass")
     org.wait(4 * DAY)
-    candidate, request, higher = org.release("11.0rc1"), org.release("9.0"), org.release("10.0")
+    candidate = org.release("11.0rc1")
+    request = org.release("9.0")
+    higher = org.release("10.0")
     report(org, candidate, "started delivered")
     report(org, higher, "started delivered", "deployer", "site")
-    assert (latest(candidate), latest(request)) == (False, True)
+    assert latest(candidate) is False
+    assert latest(request) is True
     report(org, higher, "started delivered")
-    assert (latest(request), latest(higher)) == (False, True)
+    assert latest(request) is False
+    assert latest(higher) is True
     org.release("10.0", "revoke")
     assert latest(request)
 
@@ -509,7 +521,8 @@ def test_a_hidden_revocation_allows_delivery_for_two_hours_after_the_last_signat
     request = org.release()
     shown = branch_of(org)
     org.release(action="revoke")
-    assert (status(org, request), status(shown, request)) == ("skipped revoked due", "pending due")
+    assert status(org, request) == "skipped revoked due"
+    assert status(shown, request) == "pending due"
     shown.wait(2 * HOUR + SECOND)
     shown.cosign_checkpoint()
     assert status(shown, request) == WINDOW_CLOSED

@@ -71,7 +71,8 @@ def test_a_policy_is_not_logged_if_its_entry_would_be_too_large_for_readers(
 
 
 def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a_policy() -> None:
-    status, store = InMemoryOrg().store.entries[1].entry, MemoryStore()
+    status = InMemoryOrg().store.entries[1].entry
+    store = MemoryStore()
     assert answer(start_log, status, store, pinned=None, at=START) == "log.policy"
     assert not store.entries
 

@@ -35,7 +35,8 @@ def team(*, counts: bool = True, veto: str = "engineering release security", **c
     people = {"alice": "engineering", "bob": "security", "carol": "release", "erin": ""}
     signers = [signer(name, f"{role} everyone") for name, role in people.items()]
     signers += [signer("ci", "jobs", machine=True), signer("pub", "publishers", machine=True)]
-    three, two = (need("engineering"), need("release"), need("security")), (need("everyone", 2),)
+    three = (need("engineering"), need("release"), need("security"))
+    two = (need("everyone", 2),)
     rules = (
         rule(
             "release",
@@ -107,7 +108,8 @@ def test_an_emergency_is_delivered_and_one_more_approval_ratifies_it_without_a_s
     org.wait(2 * DAY)
     org.approve(regular, "carol", ALL)
     org.cosign_checkpoint()
-    assert (verdict(org, regular), status(org, regular)) == (OK, "delivered")
+    assert verdict(org, regular) == OK
+    assert status(org, regular) == "delivered"
 
 
 def test_a_regular_quorum_during_the_veto_window_uses_no_quota_and_needs_no_report() -> None:
@@ -376,11 +378,13 @@ def test_a_stopped_regular_request_never_leaves_an_emergency_that_is_open_or_due
     org = team(veto=chance.choice(["security", "engineering release security"]))
     regular, emergency = pair(org, chance.choice(["alice", "bob", "erin"]))
     for _ in range(10):
-        name, request = chance.choice(["alice", "bob", "carol", "erin"]), chance.choice([regular, emergency])
+        name = chance.choice(["alice", "bob", "carol", "erin"])
+        request = chance.choice([regular, emergency])
         org.wait(chance.choice([SECOND, SECOND, WINDOW]))
         chance.choice([approves] * 4 + [rejects])(org, request, name, ALL)
         org.cosign_checkpoint()
-        (first, second), stopped = ends(org, regular, emergency), org.ceremony_state_of(regular)
+        (first, second) = ends(org, regular, emergency)
+        stopped = org.ceremony_state_of(regular)
         if first is EndReason.CANCELED or stopped.vetoed_by:
             expected = "paused vetoed" if stopped.vetoed_by else "skipped called-off"
             assert second is not None
@@ -396,7 +400,8 @@ def test_an_emergencys_partner_is_its_regular_request_or_else_a_later_one_for_th
     regular = org.submit_request("ci", on_behalf_of="alice")
     org.wait(3 * DAY - HOUR)
     emergency = org.submit_request("alice", "break-glass", notes=link(org, regular))
-    assert (partner_of(emergency), partner_of(org.submit_request("bob", "break-glass"))) == (regular, None)
+    assert partner_of(emergency) == regular
+    assert partner_of(org.submit_request("bob", "break-glass")) is None
     org.wait(HOUR)
     org.submit_request("bob", artifacts=(subject(content=b"other"),))
     assert partner_of(emergency) == regular

@@ -41,7 +41,8 @@ def test_someone_who_neither_made_a_request_nor_can_approve_it_cannot_extend_it(
     asked = org.submit_request("alice")
     deadline = org.ceremony_state_of(asked).deadline
     refusal = declares(org, Extension, by, request=asked.digest, deadline=asked.expires)
-    assert (refusal, org.ceremony_state_of(asked).deadline) == ("statement.not_allowed extension", deadline)
+    assert refusal == "statement.not_allowed extension"
+    assert org.ceremony_state_of(asked).deadline == deadline
 
 
 def test_one_approver_cannot_use_up_the_extensions_of_the_others() -> None:
@@ -82,7 +83,8 @@ def test_an_extension_is_refused_from_a_passkey_and_after_the_request_has_ended(
 
 def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_change() -> None:
     org = InMemoryOrg()
-    plain, urgent = org.release(), org.release("2.0", "break-glass")
+    plain = org.release()
+    urgent = org.release("2.0", "break-glass")
     org.change()
     answers = []
     for by, about in ("alice", plain), ("ci", urgent), *[("alice", urgent)] * 4, ("bob", urgent):

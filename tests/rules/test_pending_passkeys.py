@@ -68,7 +68,8 @@ def test_a_phone_cannot_approve_until_someone_other_than_the_requester_has_appro
     org = small_org(signer("bob", "engineering"))
     asked = org.approve(org.submit_request(by="alice"), "alice")
     size = org.state.size
-    assert (error_of(approve_on_phone, org, asked).code, org.state.size) == ("decision.unreviewed", size)
+    assert error_of(approve_on_phone, org, asked).code == "decision.unreviewed"
+    assert org.state.size == size
     # The engineering role is complete, but bob must still be asked, or nobody would be.
     assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"bob"}
     org.approve(asked, "bob")
@@ -128,11 +129,13 @@ def org_with_threshold_key(*others: Signer) -> InMemoryOrg:
 def test_a_phone_can_only_reject_a_release_that_a_threshold_key_would_sign() -> None:
     org = org_with_threshold_key(signer("quinn", "product"))
     asked = org.approve(org.submit_request(), "alice")
-    waiting, size = org.ceremony_state_of(asked), org.state.size
+    waiting = org.ceremony_state_of(asked)
+    size = org.state.size
     assert approvers_to_notify(waiting, org.state) == {"quinn"}
     assert who_could_only_veto(waiting.ceremony, org.state.blocked) == ["pia"]
     error = error_of(approve_on_phone, org, asked)
-    assert (error.code_and_cause, org.state.size) == ("statement.passkey threshold_key", size)
+    assert error.code_and_cause == "statement.passkey threshold_key"
+    assert org.state.size == size
     org.submit(rejection("pia/phone", asked, org.now, "product"))
     assert org.ceremony_state_of(asked).ending is EndReason.REJECTED
 

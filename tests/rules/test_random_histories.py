@@ -22,7 +22,8 @@ PEOPLE = ("alice", "bob", "bob/phone", "carol", "dan", "dan/spare", "rita")
 
 
 def act(org: InMemoryOrg, chance: Random) -> None:
-    by, action = chance.choice(PEOPLE), chance.choice(["release", "release", "break-glass", "hold", "revoke"])
+    by = chance.choice(PEOPLE)
+    action = chance.choice(["release", "release", "break-glass", "hold", "revoke"])
     files = (subject(content=chance.choice([b"a", b"b", b"c", b"d"])),)
     known = frozenset(outcome.commit for outcome in revocations_of(org.state, org.store))
     lifts = known if action == "release" and chance.random() < 0.5 else frozenset()
@@ -49,7 +50,8 @@ def act(org: InMemoryOrg, chance: Random) -> None:
 def test_random_histories_leave_no_overdue_request_and_no_version_valid_with_two_sets_of_files(
     seed: int,
 ) -> None:
-    org, chance = InMemoryOrg(), Random(seed)
+    org = InMemoryOrg()
+    chance = Random(seed)
     for _ in range(200):
         org.wait(MINUTE)
         act(org, chance)

@@ -76,7 +76,8 @@ def test_release_validity_matches_the_verifier_before_and_after_a_new_log(
 def test_a_hold_covers_releases_of_the_product_with_the_same_files_unless_they_lift_it() -> None:
     org = InMemoryOrg()
     org.release()
-    twin, gadget = org.release("2.0", artifacts=(subject(),)), org.release(product="gadget")
+    twin = org.release("2.0", artifacts=(subject(),))
+    gadget = org.release(product="gadget")
     hold = org.ceremony_state_of(org.release(action="hold"))
     lifting = org.release(lifts=frozenset({hold.chain[-1].entry.digest}))
     assert [condition(org, request) for request in (twin, gadget, lifting)] == [
@@ -115,10 +116,8 @@ def test_a_revoked_key_invalidates_only_releases_that_depended_on_it_after_the_t
     revoke_key(org, stolen, good_until)
     found = [condition(org, request) for request in (before, just_before, after, without)]
     assert found == [Validity.GOOD, Validity.GOOD, Validity.REVOKED_KEY, Validity.GOOD]
-    assert (asks(org, "bob", version="3"), asks(org, "bob", version="2")) == (
-        OK,
-        "request.already_approved",
-    )
+    assert asks(org, "bob", version="3") == OK
+    assert asks(org, "bob", version="2") == "request.already_approved"
 
 
 def test_a_break_glass_release_expires_when_its_approver_is_removed() -> None:
@@ -152,6 +151,7 @@ def test_verifying_without_local_files_detects_a_hold_on_another_version_with_th
     twin = org.release("2.0", artifacts=(subject(),))
     org.release(action="hold")
     org.cosign_checkpoint("bob")
-    bundle, status = org.bundle(twin), open_status(org.status_file(), org.trust)
+    bundle = org.bundle(twin)
+    status = open_status(org.status_file(), org.trust)
     assert verify_whole_release(bundle, org.trust, status=None, at=org.now).ceremony.request == twin
     assert answer(verify_whole_release, bundle, org.trust, status=status, at=org.now) == "release.held"

@@ -49,7 +49,8 @@ def test_a_status_is_logged_hourly_only_if_a_machine_is_a_witness(
 
 
 def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
-    org, written = InMemoryOrg(), []
+    org = InMemoryOrg()
+    written = []
     for minutes in (59, 1, 0):
         org.wait(minutes * MINUTE)
         with org.step() as state_machine:
@@ -66,11 +67,9 @@ def test_resubmitting_a_statement_logs_nothing_even_after_its_request_has_ended(
     first = org.submit(envelope)
     org.approve(asked, "alice")
     size = org.state.size
-    assert (org.submit(envelope), org.state.size, is_logged(envelope, org.store)) == (
-        first,
-        size,
-        True,
-    )
+    assert org.submit(envelope) == first
+    assert org.state.size == size
+    assert is_logged(envelope, org.store) is True
 
 
 def test_the_state_machine_time_is_truncated_to_milliseconds_and_never_goes_backward() -> None:
@@ -94,7 +93,9 @@ def test_nothing_is_logged_before_the_first_policy() -> None:
 
 
 def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    org, verified, has_signed = InMemoryOrg(), [], Key.has_signed
+    org = InMemoryOrg()
+    verified = []
+    has_signed = Key.has_signed
 
     def counting(key: Key, envelope: Envelope) -> bool:
         verified.append(envelope)
@@ -110,7 +111,9 @@ def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_an_approval_short_of_the_quorum_triggers_no_full_tally_and_no_search_of_old_entries(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    org, asked_for, find = InMemoryOrg(), [], MemoryStore.find
+    org = InMemoryOrg()
+    asked_for = []
+    find = MemoryStore.find
 
     def noting(store: MemoryStore, label: str, **bounds: int | None) -> Sequence[StoredEntry]:
         asked_for.append((label.split()[0], bounds))

@@ -144,7 +144,8 @@ def test_a_request_timeout_must_leave_time_for_the_publisher(
     org = InMemoryOrg(**with_targets(target))
     if action == "revoke":
         org.release()
-    expires, late = org.now + 60 * DAY, RequestNotes(deadline=org.now + 30 * DAY + MINUTE)
+    expires = org.now + 60 * DAY
+    late = RequestNotes(deadline=org.now + 30 * DAY + MINUTE)
     assert asks(org, "alice", action, expires=expires, notes=late.to_json()) == expected
     request = org.submit_request(action=action, expires=expires)
     for deadline, code in ((request.signed_at + 30 * DAY, OK), (request.signed_at + 31 * DAY, expected)):

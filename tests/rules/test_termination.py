@@ -71,7 +71,8 @@ def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None
 
 def test_each_role_is_invited_until_it_is_complete_or_the_request_ends() -> None:
     org = InMemoryOrg()
-    asked, security = org.submit_request(), ("carol", "dan")
+    asked = org.submit_request()
+    security = ("carol", "dan")
     assert invited_approvers(org.ceremony_state_of(asked), org.state) == {
         "engineering": ("alice", "bob"),
         "security": security,
@@ -92,7 +93,8 @@ def test_a_signer_with_a_blocked_key_stays_a_pending_approver_only_with_another_
     org.block("carol", "carol")
     assert invited_approvers(org.ceremony_state_of(asked), org.state)["security"] == ("dan",)
     org.wait(MINUTE)
-    assert (approves(org, asked, "dan"), approves(org, asked, "dan/spare")) == ("key.blocked", OK)
+    assert approves(org, asked, "dan") == "key.blocked"
+    assert approves(org, asked, "dan/spare") == OK
 
 
 @pytest.mark.parametrize(("by", "objectors"), [("carol", {"carol"}), ("rita", set())])

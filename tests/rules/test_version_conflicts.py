@@ -10,7 +10,8 @@ from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.kernel.results import OK
 from tests.rules.submission_helpers import asks
 
-SAME, OTHER = (subject(),), (subject(content=b"other"),)
+SAME = (subject(),)
+OTHER = (subject(content=b"other"),)
 
 
 def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
@@ -65,10 +66,8 @@ def test_a_version_that_differs_from_a_released_one_only_in_case_is_refused() ->
     org = InMemoryOrg()
     other = org.submit_request("bob", version="1.0-RC1")
     org.release("1.0-rc1")
-    assert (org.ceremony_state_of(other).ending, asks(org, version="1.0-RC1")) == (
-        EndReason.SUPERSEDED,
-        "request.version_used letter_case",
-    )
+    assert org.ceremony_state_of(other).ending == EndReason.SUPERSEDED
+    assert asks(org, version="1.0-RC1") == "request.version_used letter_case"
 
 
 def test_revoking_shared_files_does_not_let_another_version_be_released_with_new_files() -> None:

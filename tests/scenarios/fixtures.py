@@ -85,7 +85,8 @@ def replace_sams_laptop(team: ExampleOrg, good_until: str) -> None:
 
 def forged_bundle(governance: PolicyFixture, at: datetime, approvers: str, witnesses: str) -> bytes:
     """Forge a release with any date, as a thief who has the given keys, rita's key, and the log key."""
-    private, asked = UncheckedLog(governance, at), request("rita", governance.policy, at)
+    private = UncheckedLog(governance, at)
+    asked = request("rita", governance.policy, at)
     private.add(asked, sign(asked, "rita"), at)
     for by in approvers.split():
         private.add(asked, approval(by, asked, at, EVERY_ROLE, "scan"), at)

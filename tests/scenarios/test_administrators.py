@@ -63,7 +63,8 @@ def test_known_limit_a_release_of_a_removed_product_verifies_and_cannot_be_revok
 
 
 def test_known_limit_an_unadopted_policy_verifies_on_a_split_view_without_the_real_status_file() -> None:
-    true, fork = ExampleOrg(), ExampleOrg()
+    true = ExampleOrg()
+    fork = ExampleOrg()
     true.change()
     fork.change(rules=(rule("release", TWO, "managers"),))
     bundle = fork.release("alice dan")
@@ -72,15 +73,18 @@ def test_known_limit_an_unadopted_policy_verifies_on_a_split_view_without_the_re
 
 
 def test_known_limit_a_former_quorum_deceives_a_consumer_with_an_old_trust_file_and_no_status() -> None:
-    acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
+    acme = after_the_founders_left()
+    forged = forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
     assert answer(acme, forged) == VERIFIED
     assert answer(acme, forged, acme.status()) == "release.unlisted"
     assert answer(acme, forged, oldest_policy=acme.log.governance.policy.digest) == "policy.too_old"
 
 
 def test_known_limit_a_former_quorum_colluding_with_current_witnesses_deceives_any_consumer() -> None:
-    acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
-    today, padded = acme.log.governance, [Outcome(commit=read_file(forged, Bundle).entries[-1].digest)]
+    acme = after_the_founders_left()
+    forged = forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
+    today = acme.log.governance
+    padded = [Outcome(commit=read_file(forged, Bundle).entries[-1].digest)]
     status = forged_status(today, acme.now, "erin frank", padded)
     assert answer(acme, forged, status, root=today.root.digest) == VERIFIED
 

@@ -21,7 +21,8 @@ def read(address: str, path: str) -> str:
 
 
 def test_every_screen_names_the_awaited_holder_until_it_signs(team: ProcessOrg) -> None:
-    metrics, pages = free_address(), free_address()
+    metrics = free_address()
+    pages = free_address()
     team.create_organization(options=f"--metrics {metrics}")
     team.stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as settings:

@@ -71,12 +71,14 @@ def test_known_limit_a_witnessed_split_view_hides_a_veto_without_the_real_status
     team = team_of_three(threshold)
     erin, sam, rae = team.witnesses
     asked = team.approve(team.submit_request("erin"), TEAM)
-    true, hidden = team.log, team.log.fork()
+    true = team.log
+    hidden = team.log.fork()
     team.witnesses = [erin, sam]
     team.reject(asked, "sam")
     team.run_witnesses()
 
-    team.log, team.witnesses = hidden, [erin, sam, rae]
+    team.log = hidden
+    team.witnesses = [erin, sam, rae]
     bundle = team.commit(asked)
     assert answer(team, bundle) == heard
 
@@ -86,7 +88,8 @@ def test_known_limit_a_witnessed_split_view_hides_a_veto_without_the_real_status
 
 def test_known_limit_the_coordinator_can_hide_a_revocation_for_thirty_days() -> None:
     acme = ExampleOrg()
-    bundle, outcomes = acme.release(), acme.outcomes()
+    bundle = acme.release()
+    outcomes = acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
     acme.run_witnesses()
     acme.release(action="revoke")
@@ -97,7 +100,8 @@ def test_known_limit_the_coordinator_can_hide_a_revocation_for_thirty_days() -> 
 
 def test_known_limit_the_coordinator_can_publish_a_canceled_revocation() -> None:
     acme = ExampleOrg()
-    bundle, outcomes = acme.release(), acme.outcomes()
+    bundle = acme.release()
+    outcomes = acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
     asked = acme.approve(acme.submit_request(action="revoke"), INITIAL_SIGNERS)
     acme.run_witnesses()

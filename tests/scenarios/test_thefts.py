@@ -29,8 +29,10 @@ def test_two_lost_keys_and_an_expired_policy_lock_nobody_out() -> None:
 
 def test_a_team_of_three_recovers_from_a_stolen_laptop_without_waiting() -> None:
     team = team_of_three()
-    before, good_until = team.release(TEAM, "erin", version="0.9"), team.head()
-    in_doubt, began = team.release(TEAM, "erin"), team.now
+    before = team.release(TEAM, "erin", version="0.9")
+    good_until = team.head()
+    in_doubt = team.release(TEAM, "erin")
+    began = team.now
     team.release("erin rae", "erin", "revoke", artifacts=())
     assert answer(team, in_doubt, team.status()) == "release.revoked"
 
@@ -46,7 +48,9 @@ def test_known_limit_stolen_witness_keys_can_hide_their_removal_until_the_policy
     threshold: int, heard: str
 ) -> None:
     team = team_of_three(threshold)
-    bundle, outcomes, first = team.release(TEAM, "erin"), team.outcomes(), team.log.governance
+    bundle = team.release(TEAM, "erin")
+    outcomes = team.outcomes()
+    first = team.log.governance
     team.release("erin rae", "erin", "revoke")
     replace_sams_laptop(team, FIRST_HEAD)
 

@@ -37,7 +37,9 @@ def grow_older(people: CliOrg, year: int) -> None:
 
 def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[str, int]:
     """Run each everyday command, and return how many entries it has read from the replica."""
-    org, link, find = people.org, people.link, Replica.find
+    org = people.org
+    link = people.link
+    find = Replica.find
     read: list[StoredEntry] = []
     counts: dict[str, int] = {}
 
@@ -60,7 +62,8 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         if not link.proposals:
             org.adopt(proposal)
 
-    name, version = f"new{year}", f"{year}.99"
+    name = f"new{year}"
+    version = f"{year}.99"
     enrolled = (sign(enrollment(name), f"{name} {name}/witness {name}/invitation"),)
     patch.setattr(Replica, "find", counting_find)
     patch.setattr(link, "put_proposal", put_proposal)

@@ -15,7 +15,8 @@ from tests.harness.keys import key
 
 @pytest.mark.slow
 def test_a_revocation_finds_every_version_that_shares_a_file(agent_factory: AgentFactory) -> None:
-    org, shared = agent_factory.org, subject(content=b"shared")
+    org = agent_factory.org
+    shared = subject(content=b"shared")
     org.release("1", artifacts=(shared,))
     org.release("2")
     agent_factory.synced("alice")
@@ -33,7 +34,8 @@ def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods
     agent_factory: AgentFactory, starts_log: bool
 ) -> None:
     org = agent_factory.org
-    signers, settings = org.state.policy.signers, org.settings
+    signers = org.state.policy.signers
+    settings = org.settings
     without_dan = {
         "signers": tuple(signer for signer in signers if signer.name != "dan"),
         "notes": replace(settings, agents=tuple(a for a in settings.agents if a.name != "dan")).to_json(),

@@ -157,7 +157,8 @@ class HostileCeremony:
         return labels
 
     def _draw_events(self) -> list[Event]:
-        story, events = self.story, list[Event](self.case.approvals)
+        story = self.story
+        events = list[Event](self.case.approvals)
         if self._has_rejection():
             events.append(self._draw_rejection())
         events += [EventKind.ABORT] * self._uses(Attack.ABORT) + [EventKind.NEW_POLICY] * self._uses(
@@ -181,7 +182,8 @@ class HostileCeremony:
         self.story.tell(f"forged, {how}: {words}")
         by = {"by another's key": "erin" if said.who == "dan" else "dan", "of another request": label}
         about = replace(self.request, digest=FIRST_HEAD) if how == "of another request" else self.request
-        roles, checks = " ".join(said.roles), " ".join(said.checks)
+        roles = " ".join(said.roles)
+        checks = " ".join(said.checks)
         envelope = approval(by.get(how, "mallory"), about, self.now, roles, checks, signer=said.who)
         if how == "badly signed":
             return replace(envelope, signatures=(replace(envelope.signatures[0], keyid=key(label).id),))
@@ -189,7 +191,8 @@ class HostileCeremony:
 
     def _obstruct(self, event: Event) -> None:
         is_forked = self._uses(Attack.FORK)
-        log, chains = self.log.fork() if is_forked else self.log, dict(self.log.ceremonies)
+        log = self.log.fork() if is_forked else self.log
+        chains = dict(self.log.ceremonies)
         if isinstance(event, ModelDecision):
             label = teams.draw_label(self.story, event.who, by_passkey=event.by_passkey)
             self.story.tell(f"{label} rejects in {in_words(event.roles)}")
@@ -225,7 +228,8 @@ class HostileCeremony:
         if self._uses(Attack.SPLICE):
             aside = self.log.fork()
             self._log_again_without_obstacles(aside)
-            entries, proofs = aside.ceremonies[self.request.digest], self.log.proofs(self.log.entries[0])
+            entries = aside.ceremonies[self.request.digest]
+            proofs = self.log.proofs(self.log.entries[0])
         if self._uses(Attack.CUT):
             entries = self._without_obstacles(entries)
         return Bundle(signed=self.governance.signed, entries=entries, proofs=proofs)

@@ -61,8 +61,10 @@ class VerificationAttempt:
     """The signature algorithm that the attackers can forge, if any."""
 
     def __init__(self, years: RandomLifetime) -> None:
-        self.years, self.story = years, years.story
-        story, eras = years.story, list(years.governance)
+        self.years = years
+        self.story = years.story
+        story = years.story
+        eras = list(years.governance)
         self.stolen = sorted([*years.gone, *story.sample(sorted(years.era.team), story.choice((0, 1, 2, 2)))])
         self.consumer = consumer = Consumer(
             pinned=story.choice((eras[0], eras[0], story.choice(eras), eras[-1])),
@@ -106,11 +108,15 @@ class VerificationAttempt:
         return [], None
 
     def _ask_about_forgery(self) -> None:
-        story, forgery = self.story, self._draw_forgery()
+        story = self.story
+        forgery = self._draw_forgery()
         if forgery.has_own_policy:
-            governance, signers, forger = self._forge_policy(forgery.era), list(THIEVES), None
+            governance = self._forge_policy(forgery.era)
+            signers = list(THIEVES)
+            forger = None
         else:
-            governance, (victims, forger) = self.years.governance[forgery.era], self._impersonate(forgery.era)
+            governance = self.years.governance[forgery.era]
+            (victims, forger) = self._impersonate(forgery.era)
             signers = [*sorted(forgery.era.team.intersection(self.stolen)), *victims]
         at = min(self.consumer.at, forgery.era.expires - HOUR)
         written = HybridLog(governance, at)
@@ -131,7 +137,8 @@ class VerificationAttempt:
         statuses = self._draw_statuses(forgery.era, [invented], forged=0.5)
         if forgery.has_own_status:
             self._open(written.status_file(entry, outcomes, at))
-        verdicts, stolen = self._verify(written.bundle(asked), "evil"), set(self.stolen)
+        verdicts = self._verify(written.bundle(asked), "evil")
+        stolen = set(self.stolen)
         usable = usable_laptops(forgery.era, stolen, self.broken)
         story.reach(
             *judge_forgery(self.consumer, statuses, forgery, usable, is_accepted=verdicts.is_accepted),
@@ -140,7 +147,8 @@ class VerificationAttempt:
 
     def _draw_forgery(self) -> Forgery:
         """Forge a release, usually under the newest policy for which the attackers have enough laptops."""
-        story, eras = self.story, list(self.years.governance)
+        story = self.story
+        eras = list(self.years.governance)
         usable = {period: usable_laptops(period, set(self.stolen), self.broken) for period in eras}
         best = max(reversed(eras), key=lambda period: min(ROOT_SEATS, len(period.team & usable[period])))
         has_own_policy = story.chance(0.35)
@@ -157,7 +165,8 @@ class VerificationAttempt:
         return forgery
 
     def _forge_policy(self, era: PolicyPeriod) -> PolicyFixture:
-        former, (victims, forger) = self.years.governance[era], self._impersonate(era)
+        former = self.years.governance[era]
+        (victims, forger) = self._impersonate(era)
         hybrid = set() if self.years.keys is KeyMix.CLASSICAL else set(THIEVES)
         forged = former.next(
             " ".join([*self.stolen, *victims, *THIEVES]),
@@ -172,7 +181,8 @@ class VerificationAttempt:
         """Choose genuine or forged status files, and return those that pass verification."""
         statuses = []
         for _ in range(self.story.choice((0, 1, 1, 1, 2, 2))):
-            snapshot, is_forged = self._draw_snapshot(era), self.story.chance(forged)
+            snapshot = self._draw_snapshot(era)
+            is_forged = self.story.chance(forged)
             status, data = (
                 self._forge_status(snapshot, invented) if is_forged else self._true_status(snapshot)
             )
@@ -197,7 +207,9 @@ class VerificationAttempt:
 
     def _true_status(self, snapshot: Snapshot) -> tuple[Status, bytes]:
         """Return a genuine status file, as published or signed again today with the later revocations."""
-        story, records, written = self.story, self.years.records, snapshot.log.fork()
+        story = self.story
+        records = self.years.records
+        written = snapshot.log.fork()
         signed_at = story.choice((snapshot.entry.at, self.consumer.at))
         since = [
             act for act in records if act.era is snapshot.era and snapshot.entry.at < act.at <= signed_at
@@ -219,12 +231,15 @@ class VerificationAttempt:
             has_log_key,
             cosigners=snapshot.cosigners,
         )
-        outcomes, requests = self.years.outcomes(snapshot.listed), [records[act].request for act in recent]
+        outcomes = self.years.outcomes(snapshot.listed)
+        requests = [records[act].request for act in recent]
         return status, written.status_file(snapshot.entry, outcomes, signed_at, recent=requests)
 
     def _forge_status(self, snapshot: Snapshot, invented: list[Outcome]) -> tuple[Status, bytes]:
         """Forge a status file that omits revocations and invents outcomes, with a real or forged entry."""
-        story, written, at = self.story, snapshot.log.fork(), self.consumer.at
+        story = self.story
+        written = snapshot.log.fork()
+        at = self.consumer.at
         spared = snapshot.era.seen if story.chance(0.7) else ()
         kept = [act for act in snapshot.listed if act in spared or not act.revokes or story.chance(0.2)]
         outcomes = self.years.outcomes(kept)
@@ -234,9 +249,12 @@ class VerificationAttempt:
             f"they have a forged status with the acts {numbers_of(kept)}"
             f"{f', and the forgery at place {place}' * bool(invented)}"
         )
-        entry, cosigners, forgers = snapshot.entry, frozenset[str](), frozenset[str]()
+        entry = snapshot.entry
+        cosigners = frozenset[str]()
+        forgers = frozenset[str]()
         if outcomes == self.years.outcomes(snapshot.listed) or story.chance(0.8):
-            entry, cosigners = written.state(outcomes, at), frozenset(self.stolen)
+            entry = written.state(outcomes, at)
+            cosigners = frozenset(self.stolen)
             forgers = usable_laptops(snapshot.era, cosigners, self.broken)
             victims, written.forger = self._impersonate(snapshot.era)
             written.cosign(" ".join([*self.stolen, *victims]), at)

@@ -83,7 +83,8 @@ class ForgedCeremony(HostileCeremony):
 
     def _draw_classical_keys(self) -> None:
         """Choose the classical keys. Usually, these are the keys that the forger is going to attack."""
-        story, witnesses = self.story, self.settings.witnesses
+        story = self.story
+        witnesses = self.settings.witnesses
         weak = {*(self.forgeries if story.chance(0.7) else ())} or {story.choice(list(Forgery))}
         weak = weak if self.is_mixed else set()
         self.victim = self.case.approvals[0].who
@@ -170,7 +171,8 @@ class ForgedCeremony(HostileCeremony):
         self.forged_cosignatures = [
             self._signature(who, self.classical_witnesses, is_forged=True) for who in victims
         ]
-        log, forger = self.log, self.forger.impersonating(f"{who}/witness" for who in victims)
+        log = self.log
+        forger = self.forger.impersonating(f"{who}/witness" for who in victims)
         for substitute in Substitute:
             self.story.tell(f"the forger cosigns as {in_words(victims)}, dated {START:%F}, and {substitute}")
             self.log = log.fork()

@@ -58,8 +58,11 @@ class ForgerAttempt(VerificationAttempt):
 
     def _tamper_with_status(self) -> None:
         """Sign a true status without the log's key, or add a forged hold to its recent ceremonies."""
-        story, snapshot = self.story, self.years.snapshots[-1]
-        era, written, at = snapshot.era, snapshot.log.fork(), self.years.now
+        story = self.story
+        snapshot = self.years.snapshots[-1]
+        era = snapshot.era
+        written = snapshot.log.fork()
+        at = self.years.now
         has_log_key = adds_hold = story.chance(0.5)
         story.tell(f"they have the latest status, with a forged {'hold' if adds_hold else 'signature'}")
         victims, written.forger = self._impersonate(era)
@@ -83,16 +86,19 @@ class ForgerAttempt(VerificationAttempt):
 
     def _offer_policy(self) -> None:
         """Offer a fresh status under the attacker's own policy to ``trust update``."""
-        story, at = self.story, self.years.now
+        story = self.story
+        at = self.years.now
         era = story.choice((self.consumer.pinned, self.years.era))
         story.tell(f"they update their trust file to a policy that was forged under root {era.root}")
-        written, outcomes = HybridLog(self._forge_policy(era), at), self.years.outcomes(era.seen)
+        written = HybridLog(self._forge_policy(era), at)
+        outcomes = self.years.outcomes(era.seen)
         entry = written.state(outcomes, at)
         written.cosign(THIEVES[0], at)
         status = written.status_file(entry, outcomes, at)
         for is_required in (False, True):
             with TemporaryDirectory() as directory:
-                trust_path, status_path = Path(directory, "trust.json"), Path(directory, "status.json")
+                trust_path = Path(directory, "trust.json")
+                status_path = Path(directory, "status.json")
                 trust_path.write_bytes(write_file(replace(self.trust, post_quantum_required=is_required)))
                 status_path.write_bytes(status)
                 try:

@@ -123,12 +123,14 @@ class Forger(Frozen):
 
     def cosign(self, laptop: str, checkpoint: Checkpoint, at: datetime, genuine: dict[str, str]) -> str:
         """Forge a cosignature, given the lines with which each witness really cosigned this checkpoint."""
-        name, label = witness_name(laptop), f"{laptop}/witness"
+        name = witness_name(laptop)
+        label = f"{laptop}/witness"
 
         def blobs_by(signer: str, cosigned: Checkpoint = checkpoint) -> list[bytes]:
             return _blobs_of(cosign(cosigned, _both_halves(signer), name, at=at))
 
-        victim, others = blobs_by(label), [lines for who, lines in genuine.items() if who != laptop]
+        victim = blobs_by(label)
+        others = [lines for who, lines in genuine.items() if who != laptop]
         match self.substitute:
             case Substitute.NOTHING:
                 other = [b"", b"", victim[2]]  # The key line is public.
@@ -209,14 +211,16 @@ class HybridLog(UncheckedLog):
         self._cosigned.append((self.checkpoint.size, self._sign_checkpoint() + lines.encode()))
 
     def status_file(self, entry: Entry, outcomes: Sequence[Outcome], at: datetime, **options: Any) -> bytes:
-        data, policy = super().status_file(entry, outcomes, at, **options), self.governance.policy
+        data = super().status_file(entry, outcomes, at, **options)
+        policy = self.governance.policy
         if self.forger is None and not policy.log.key.is_hybrid:
             return data
         file = read_file(data, StatusFile)
         return write_file(replace(file, status=finish_signatures(file.status, policy, self.forger)))
 
     def _cosign(self, laptop: str, at: datetime) -> str:
-        label, checkpoint = f"{laptop}/witness", self.checkpoint
+        label = f"{laptop}/witness"
+        checkpoint = self.checkpoint
         if self.forger and label in self.forger.victims:
             genuine = {who: lines for cosigned, who, lines in self._genuine if cosigned == checkpoint}
             return self.forger.cosign(laptop, checkpoint, at, genuine)

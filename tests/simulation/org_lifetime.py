@@ -63,7 +63,9 @@ class RandomLifetime:
     """One team's history. A single witness checks the log, and honest laptops that are online cosign it."""
 
     def __init__(self, story: RandomScenario, keys: KeyMix = KeyMix.CLASSICAL) -> None:
-        self.story, self.keys, self.now = story, keys, START
+        self.story = story
+        self.keys = keys
+        self.now = START
         team = frozenset(f"member{number}" for number in range(4))
         self.era = PolicyPeriod(0, 0, team, story.randint(1, 2), START + 365 * DAY, seen=(), revoked={})
         if keys in (KeyMix.HYBRID, KeyMix.MIXED):
@@ -98,7 +100,8 @@ class RandomLifetime:
         return [self.records[act].outcome for act in acts]
 
     def _act(self, action: str) -> None:
-        story, team = self.story, sorted(self.era.team)
+        story = self.story
+        team = sorted(self.era.team)
         approvers = story.sample(team, SEATS[action] + story.chance(0.4))
         revocations = [
             approved_action
@@ -151,7 +154,8 @@ class RandomLifetime:
         self.listed.append(act)
 
     def _change(self, kind: str) -> None:
-        story, old = self.story, self.era
+        story = self.story
+        old = self.era
         new = replace_fact(
             old,
             previous=old,
@@ -197,7 +201,8 @@ class RandomLifetime:
             self._adopt(replace_fact(new, seen=tuple(self.listed)), is_new_log=is_new_log)
 
     def _adopt(self, draft: PolicyPeriod, *, is_new_log: bool) -> bool:
-        old, listed = self.log.governance, list(draft.seen if is_new_log else self.listed)
+        old = self.log.governance
+        listed = list(draft.seen if is_new_log else self.listed)
         origin = f"log.acme.example/{draft.number}" if is_new_log else old.policy.log.origin
         new = old.next(
             " ".join(draft.team & self.era.team),
@@ -219,7 +224,10 @@ class RandomLifetime:
             )
         )
         if is_cosigned:
-            self.era, self.governance[draft], self.log, self.listed = draft, new, written, listed
+            self.era = draft
+            self.governance[draft] = new
+            self.log = written
+            self.listed = listed
         return is_cosigned
 
     def _fields(self, era: PolicyPeriod, origin: str, listed: Sequence[ApprovedAction]) -> dict[str, Any]:

@@ -65,7 +65,8 @@ def _without_passkeys(case: RandomCeremony) -> RandomCeremony:
 
 def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_raid: bool) -> RandomCeremony:
     """Return any case. In a raid, only attackers approve, and a modified page makes all passkeys sign."""
-    settings, stolen = _draw_settings(story, action), story.sample(SIGNERS, story.choice((0, 1, 1, 2, 2, 3)))
+    settings = _draw_settings(story, action)
+    stolen = story.sample(SIGNERS, story.choice((0, 1, 1, 2, 2, 3)))
     if is_raid:
         approvals = [replace_fact(draw_approval(story, who), by_passkey=False) for who in stolen]
         approvals += [replace_fact(draw_approval(story, who), by_passkey=True) for who in PERSONS]
@@ -153,7 +154,8 @@ def draw_rejection(
 
 
 def describe(case: RandomCeremony) -> Iterator[str]:
-    settings, asked = case.settings, case.asked
+    settings = case.settings
+    asked = case.asked
     yield from (f"{who} holds {in_words(roles)}" for who, roles in settings.roles_of.items())
     needs = (f"{role.seats} of {role.name} (checks: {in_words(role.checks)})" for role in settings.quorum)
     yield f"a {settings.action} needs {' and '.join(needs)}; waivable: {in_words(settings.waivable)}"

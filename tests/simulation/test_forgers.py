@@ -30,7 +30,8 @@ class Run(NamedTuple):
         return explore(lambda story: self.play(story, self.algorithm, self.keys), seeds)
 
 
-ceremonies, lifetimes = partial(Run, forged_ceremonies.play), partial(Run, forged_lifetimes.play)
+ceremonies = partial(Run, forged_ceremonies.play)
+lifetimes = partial(Run, forged_lifetimes.play)
 
 HYBRID_CEREMONIES: Final = ceremonies(Algorithm.CLASSICAL, KeyMix.HYBRID, 42, 840)
 MIXED_CEREMONIES: Final = ceremonies(Algorithm.CLASSICAL, KeyMix.MIXED, 42, 2_100)

@@ -16,7 +16,8 @@ from tests.kernel.results import MALFORMED, answer, reread
 def test_a_source_repository_applies_only_to_its_own_product() -> None:
     tags = "github.com/acme/widget@refs/tags/*"
     settings = reread(PolicySettings(sources=(SourceRepository(product="widget", repository=tags),)))
-    assert (settings.source_of("widget"), settings.source_of("gadget")) == (tags, None)
+    assert settings.source_of("widget") == tags
+    assert settings.source_of("gadget") is None
     assert PolicySettings().source_of("widget") is None
 
 
@@ -30,8 +31,10 @@ def test_a_noncanonical_source_repository_is_refused(spelling: str) -> None:
 
 def test_the_settings_give_the_trusted_ci_job_and_machine_signer_of_a_product() -> None:
     settings = reread(FakeOidcIssuer().settings())
-    assert (settings.job_of("widget"), settings.job_of("gadget")) == (FakeOidcIssuer().job(), None)
-    assert (FakeOidcIssuer().job().host, [*settings.job_machines]) == ("github.com", ["pipelines"])
+    assert settings.job_of("widget") == FakeOidcIssuer().job()
+    assert settings.job_of("gadget") is None
+    assert FakeOidcIssuer().job().host == "github.com"
+    assert [*settings.job_machines] == ["pipelines"]
 
 
 def test_settings_without_ci_jobs_omit_the_jobs_and_accounts_fields() -> None:

@@ -19,7 +19,8 @@ WITH_LIST = write_policy_config(read_policy_config(FILE)).replace(
 def test_a_list_is_sorted_and_survives_a_round_trip() -> None:
     shipped = {("pypi:widget", 'a "b" \\', "c" * 40): Label.BAD, ("npm:widget", "1.0", "a" * 64): Label.KEPT}
     data = write_shipped(shipped)
-    assert (read_shipped(data), data.startswith(LINE.encode())) == (shipped, True)
+    assert read_shipped(data) == shipped
+    assert data.startswith(LINE.encode())
     assert read_shipped(b"") == {}
 
 
@@ -49,7 +50,8 @@ def test_a_later_line_cannot_relabel_an_item() -> None:
 
 def test_the_digest_survives_a_round_trip_and_a_policy_file_that_omits_it() -> None:
     config = read_policy_config(WITH_LIST)
-    assert (config.settings.shipped, read_policy_config(write_policy_config(config))) == (DIGEST, config)
+    assert config.settings.shipped == DIGEST
+    assert read_policy_config(write_policy_config(config)) == config
     assert read_policy_config(FILE, current=config).settings.shipped == DIGEST
 
 

@@ -51,7 +51,8 @@ def test_a_commit_that_fills_the_status_file_ends_open_release_requests_but_not_
     org = InMemoryOrg()
     org.release()
     pretend_size(org, 5 * MIB - RELEASE_BYTES)
-    waiting, revocation = org.submit_request(version="2.0"), org.submit_request(action="revoke")
+    waiting = org.submit_request(version="2.0")
+    revocation = org.submit_request(action="revoke")
     org.release("3.0")
     assert org.ceremony_state_of(waiting).ending is EndReason.NO_ROOM
     assert approves(org, waiting, "alice") == "status.full ceremony"
@@ -72,7 +73,8 @@ def test_revocations_have_a_quota_that_only_a_new_policy_restores() -> None:
     assert getattr(find_size_warning(org.state), "code", None) == "status.revocations_refused"
     assert asks(org, "rita", "hold", "3") == OK
     org.change(expires=org.now + 400 * DAY)
-    assert (find_size_warning(org.state), asks(org, "rita", "revoke", "3")) == (None, OK)
+    assert find_size_warning(org.state) is None
+    assert asks(org, "rita", "revoke", "3") == OK
 
 
 def test_the_running_total_matches_the_outcomes_also_after_a_new_log_and_a_snapshot() -> None:
@@ -146,7 +148,8 @@ def test_a_flood_of_rejections_leaves_room_for_the_quorum_and_for_a_veto(
     asked = org.submit_request()
     engineers = (f"engineer{number}" for number in range(15))
     answers = [sends(org, rejection(name, asked, org.now, "engineering"), key(name)) for name in engineers]
-    assert (answers[:3], answers[-1]) == ([OK] * 3, "ceremony.full bundle_size")
+    assert answers[:3] == [OK] * 3
+    assert answers[-1] == "ceremony.full bundle_size"
     org.approve(asked, "alice", "engineering")
     if ending is EndReason.COMMITTED:
         org.approve(asked, "bob", "engineering")

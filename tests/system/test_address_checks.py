@@ -84,7 +84,8 @@ def test_dns_rebinding_after_the_address_check_does_not_reach_an_internal_host(
         return []
 
     asked: list[str] = []
-    resolve, addresses = socket.getaddrinfo, ["127.0.0.2", "127.0.0.1"]
+    resolve = socket.getaddrinfo
+    addresses = ["127.0.0.2", "127.0.0.1"]
     with serving(answer) as host:
         monkeypatch.setattr(
             socket, "getaddrinfo", lambda _, *more, **named: resolve(addresses.pop(0), *more, **named)
@@ -92,7 +93,8 @@ def test_dns_rebinding_after_the_address_check_does_not_reach_an_internal_host(
         url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
         with pytest.raises(HttpRequestError):
             HttpClient(seconds=2, check_address=check).call("GET", parse_http_url(url), {})
-    assert (asked, addresses) == ([], ["127.0.0.1"])
+    assert asked == []
+    assert addresses == ["127.0.0.1"]
 
 
 def slowly(piece: bytes, count: int) -> Iterator[bytes]:

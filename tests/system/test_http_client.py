@@ -142,7 +142,8 @@ def test_a_dns_lookup_that_hangs_causes_a_timeout(monkeypatch: pytest.MonkeyPatc
 def test_an_api_call_with_credentials_does_not_follow_redirects() -> None:
     with serving(lambda _: page(b"", 307, "Location: /elsewhere")) as host:
         response = HttpClient(seconds=10).call("GET", parse_http_url(f"http://{host}"), {"Token": "hunter2"})
-    assert (response.status, response.headers["location"]) == (307, "/elsewhere")
+    assert response.status == 307
+    assert response.headers["location"] == "/elsewhere"
 
 
 @pytest.mark.parametrize(

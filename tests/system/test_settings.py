@@ -92,7 +92,8 @@ def error_naming(file: Path, key: str) -> pytest.RaisesExc[QuorumsealError]:
 def test_the_error_for_an_unknown_settings_key_names_the_file_and_the_key(
     tmp_path: Path, name: str, valid: str, invalid: str, key: str
 ) -> None:
-    file, (text, read) = tmp_path / name, FILES[name]
+    file = tmp_path / name
+    (text, read) = FILES[name]
     file.write_text(text)
     read(file)
     file.write_text(re.sub(valid, invalid, text, count=1))

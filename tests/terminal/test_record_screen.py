@@ -80,7 +80,8 @@ def test_a_colleagues_warning_is_counted_once_and_not_flagged_as_unreported_by_t
     text = review(
         org, Finding(code=COLLEAGUE_WARNED, severity=Severity.CRITICAL, message="alice signed with warnings")
     )
-    assert ("✗ This request has 1 warning." in text, "did not report" in text) == (True, False)
+    assert "✗ This request has 1 warning." in text
+    assert "did not report" not in text
 
 
 def test_the_usual_limits_share_one_line_and_only_general_information_is_hidden() -> None:
@@ -103,7 +104,8 @@ def test_the_usual_limits_share_one_line_and_only_general_information_is_hidden(
     whole = render(
         lambda screen: draw_review(screen, record, CAROL, record.main_request, found, with_facts=True)
     )
-    assert ("· 2 files" in whole, "· │ 3 files" in whole) == (True, True)
+    assert "· 2 files" in whole
+    assert "· │ 3 files" in whole
 
 
 def test_a_warning_with_the_code_of_a_usual_limit_stays_a_warning() -> None:
@@ -116,7 +118,9 @@ def test_a_review_with_a_valid_token_names_only_the_person_whom_the_token_proves
     earlier = claim("job", "dave pushed"), claim("by-machine", "ci acts for dave"), warning("job", "Odd job")
     org.approve(org.submit_request(), "alice", notes=org.decision_notes(*earlier))
     text = review(org, Finding(code="job", severity=Severity.PROVED, message="rita pushed"))
-    assert ("dave" in text, "✓ rita pushed" in text, "Odd job" in text) == (False, True, True)
+    assert "dave" not in text
+    assert "✓ rita pushed" in text
+    assert "Odd job" in text
     assert "dave pushed" in review(org)
 
 
@@ -250,10 +254,8 @@ def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> No
     org.submit_request("bob")
     assert f"approve --request {first.digest[7:19]} --home h" in suggested("carol")
     org.approve(org.submit_request("rita", "break-glass", "2.0"))
-    assert (suggested("dan", "2.0"), suggested("rita", "2.0")) == (
-        ["reject --reason TEXT --home h"],
-        ["wait --home h"],
-    )
+    assert suggested("dan", "2.0") == ["reject --reason TEXT --home h"]
+    assert suggested("rita", "2.0") == ["wait --home h"]
     org.wait(HOUR)
     org.cosign_checkpoint()
     assert suggested("rita", "2.0") == ["fetch --home h", "report --reason TEXT --home h", "request --home h"]
@@ -265,7 +267,8 @@ def test_an_expired_request_says_how_to_request_the_release_again() -> None:
     org.submit_request("ci", version="2.0", on_behalf_of="rita")
     org.wait(3 * DAY)
     label = "To request it again"
-    again, rita = "quorumseal request widget@1.0", Viewer(name="rita")
+    again = "quorumseal request widget@1.0"
+    rita = Viewer(name="rita")
     assert next_commands(org.record(), rita) == [(f"{label}:", again)]
     assert next_commands(org.record(), CAROL) == [(f"{label}, ask rita to run:", again)]
     assert "rerun the CI job" in list_remarks(org.record("2.0"))[0][1]

@@ -177,13 +177,15 @@ def test_shown_text_is_printable_and_of_bounded_length(text: str) -> None:
 @given(st.text(alphabet=st.sampled_from("<>U+.04A1⟨⟩… more\u202e"), max_size=30))
 def test_escaping_is_reversible_so_that_different_texts_never_look_the_same(text: str) -> None:
     """The escaping is reversible, so no input can imitate one of our annotations."""
-    back, rest = "", visible(text, limit=len(text))
+    back = ""
+    rest = visible(text, limit=len(text))
     while rest:
         if rest.startswith("⟨U+"):
             number, _, rest = rest[3:].partition("⟩")
             back += chr(int(number, 16))
         else:
-            back, rest = back + rest[0], rest[1:]
+            back = back + rest[0]
+            rest = rest[1:]
     assert back == text
 
 

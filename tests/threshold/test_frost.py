@@ -44,7 +44,8 @@ def sign(shares: Mapping[int, bytes] = SHARES) -> tuple[SigningRound, dict[int, 
 
 
 def test_every_computed_value_matches_the_rfc_9591_test_vector() -> None:
-    key, message = bytes.fromhex(VECTOR["group_public_key"]), bytes.fromhex(VECTOR["message"])
+    key = bytes.fromhex(VECTOR["group_public_key"])
+    message = bytes.fromhex(VECTOR["message"])
     shares = {int(number): bytes.fromhex(share) for number, share in VECTOR["shares"].items()}
     holders = {int(number): values for number, values in VECTOR["holders"].items()}
     nonces = {}

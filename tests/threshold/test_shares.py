@@ -68,7 +68,9 @@ def test_the_key_is_the_value_at_zero_of_the_polynomial_through_the_shares(count
 
 @pytest.mark.parametrize("count", [2, 3, 4])
 def test_no_set_that_lacks_a_holder_can_sign(count: int) -> None:
-    key, everyone, able = combine_shares("acme", "widget", SHARES[:count]), range(1, count + 1), []
+    key = combine_shares("acme", "widget", SHARES[:count])
+    everyone = range(1, count + 1)
+    able = []
     for numbers in (numbers for size in everyone for numbers in combinations(everyone, size)):
         nonces = {number: Nonces(CREATED[number - 1][0], os.urandom) for number in numbers}
         signing = SigningRound(key.raw, b"file", {number: pair.commitment for number, pair in nonces.items()})

@@ -12,7 +12,8 @@ from tests.harness.documents import PolicyFixture
 from tests.harness.example_org import FIRST, INITIAL_SIGNERS, ROOT, ExampleOrg
 from tests.harness.process_org import CommandResult
 
-MALFORMED, UNKNOWN = "format.malformed", "format.unknown"
+MALFORMED = "format.malformed"
+UNKNOWN = "format.unknown"
 LINE = f"widget.tar.gz --bundle {BUNDLE} --status status.json"
 DAMAGE: dict[str, tuple[Callable[[bytes], bytes], str]] = {
     "empty": (lambda _: b"", MALFORMED),
@@ -28,7 +29,8 @@ DAMAGE: dict[str, tuple[Callable[[bytes], bytes], str]] = {
 
 
 def check_refused(ran: CommandResult, exit_code: int, code: str, naming: str) -> None:
-    assert (ran.exit, ran.out) == (exit_code, "")
+    assert ran.exit == exit_code
+    assert ran.out == ""
     assert ran.text.endswith(f". [{code}]")
     assert naming in ran.text
     assert ran.err.replace("\n", "").isprintable()

@@ -17,7 +17,8 @@ FETCH = f"{ARTIFACT} --fetch --product widget"
 @contextmanager
 def publishing(downloads: ConsumerDir, bundles: dict[str, bytes]) -> Iterator[list[str]]:
     """Serve the bundles next to the status file, delete the local bundle, and yield the requested targets."""
-    files, requested = {"status.json": downloads.acme.status(), **bundles}, []
+    files = {"status.json": downloads.acme.status(), **bundles}
+    requested = []
 
     def answer(head: str) -> list[bytes]:
         requested.append(target := head.split(" ")[1])
@@ -36,7 +37,8 @@ def test_a_bundle_is_downloaded_only_by_the_command_that_the_error_suggests(down
     bundle = downloads.acme.release(version="2.0rc1", artifacts=(subject(name),))
     with publishing(downloads, {"widget@2.0rc1.quorumseal.json": bundle}) as requested:
         missing = downloads.verify(name)
-        assert (missing.exit, requested) == (3, ["/acme/status.json?key=secret"])
+        assert missing.exit == 3
+        assert requested == ["/acme/status.json?key=secret"]
         command = missing.err.splitlines()[-1].strip()
         assert command.endswith(" --product PRODUCT --version VERSION --fetch")
         command = command.replace("PRODUCT", "widget").replace("VERSION", "2.0rc1")
@@ -83,13 +85,16 @@ def test_a_fetched_bundle_of_a_revoked_release_is_refused(downloads: ConsumerDir
 def test_a_failed_download_gives_its_cause_without_the_url(downloads: ConsumerDir) -> None:
     with publishing(downloads, {}):
         failed = downloads.verify(f"{FETCH} --version 1.0")
-    assert (failed.exit, "HTTP status 404" in failed.text, "secret" in failed.text) == (3, True, False)
+    assert failed.exit == 3
+    assert "HTTP status 404" in failed.text
+    assert "secret" not in failed.text
 
 
 @pytest.mark.parametrize("options", ["", "--version 1.0 --offline", f"--version 1.0 --bundle {BUNDLE}"])
 def test_fetch_needs_a_version_and_no_other_source(downloads: ConsumerDir, options: str) -> None:
     with publishing(downloads, {BUNDLE: downloads.bundle}) as requested:
-        assert (downloads.answer(f"{FETCH} {options}"), requested) == ((2, "usage.arguments"), [])
+        assert downloads.answer(f"{FETCH} {options}") == (2, "usage.arguments")
+        assert requested == []
 
 
 def test_fetch_needs_a_status_url(downloads: ConsumerDir) -> None:

@@ -12,4 +12,5 @@ def test_a_demo_is_refused_unless_it_is_allowed_and_then_the_screen_says_so(tmp_
     downloads.put(BUNDLE, downloads.acme.release())
     assert downloads.answer() == (3, "release.demo")
     allowed = downloads.verify("widget.tar.gz --allow-demo")
-    assert (allowed.exit, "! This is a demo" in allowed.text) == (0, True)
+    assert allowed.exit == 0
+    assert "! This is a demo" in allowed.text

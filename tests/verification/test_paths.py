@@ -122,10 +122,13 @@ def test_verify_without_a_path_is_a_usage_error(downloads: ConsumerDir) -> None:
 def test_a_hostile_file_name_cannot_inject_terminal_escapes_or_check_marks(
     with_directory: ConsumerDir, name: str
 ) -> None:
-    in_directory, beside = with_directory.put(f"dist/{name}", b"evil"), with_directory.put(name, GOOD)
+    in_directory = with_directory.put(f"dist/{name}", b"evil")
+    beside = with_directory.put(name, GOOD)
     refused = with_directory.verify("dist")
     accepted = with_directory.verify(f"'{beside.name}' --renamed")
     in_directory.unlink()
-    assert (refused.exit, accepted.exit) == (3, 0)
+    assert refused.exit == 3
+    assert accepted.exit == 0
     assert (refused.err + accepted.out).replace("\n", "").isprintable()
-    assert (refused.err.count("✓"), accepted.out.count("✓")) == (0, 1)
+    assert refused.err.count("✓") == 0
+    assert accepted.out.count("✓") == 1

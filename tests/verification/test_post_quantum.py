@@ -95,7 +95,8 @@ def test_trust_update_never_pins_a_root_that_needed_a_classical_key(hybrid: Cons
 
 def test_requiring_post_quantum_proofs_replaces_a_longer_classical_status(hybrid: ConsumerDir) -> None:
     acme = hybrid.acme
-    genuine, root = acme.status(), acme.log.governance.root
+    genuine = acme.status()
+    root = acme.log.governance.root
     acme.change(HYBRID, root=replace(root, signers=root.signers[:4]), root_by=ONE_CLASSICAL)
     hybrid.put("trust.status.json", acme.status())
     hybrid.put("offered.json", genuine)
@@ -168,4 +169,5 @@ def test_the_kind_of_key_behind_each_approval_is_named(hybrid: ConsumerDir) -> N
         "key_kind": {"type": "security-key", "is_hybrid": True},
         "is_revoked": False,
     }
-    assert (last["key_kind"], last["is_revoked"]) == ({"type": "software-key", "is_hybrid": False}, True)
+    assert last["key_kind"] == {"type": "software-key", "is_hybrid": False}
+    assert last["is_revoked"] is True

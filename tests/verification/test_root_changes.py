@@ -12,7 +12,8 @@ from tests.harness.documents import signer
 from tests.harness.example_org import ROOT
 
 EVERYONE = "alice bob carol dan erin frank"
-WARNING, NOTICE = "could be used to forge", "· acme has changed its administrators or their keys."
+WARNING = "could be used to forge"
+NOTICE = "· acme has changed its administrators or their keys."
 
 
 def replace_keys(downloads: ConsumerDir, *counts: int) -> None:
@@ -37,7 +38,9 @@ def test_the_warning_needs_a_quorum_of_replaced_keys_or_an_unchanged_renewal(
     else:
         downloads.put(BUNDLE, downloads.acme.release())
     ran = downloads.verify()
-    assert (ran.exit, WARNING in ran.text, NOTICE in ran.text) == (0, is_dangerous, not is_dangerous)
+    assert ran.exit == 0
+    assert (WARNING in ran.text) == is_dangerous
+    assert (NOTICE in ran.text) == (not is_dangerous)
     assert ran.text.endswith("quorumseal trust update --trust trust.json --status status.json")
 
 

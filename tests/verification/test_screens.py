@@ -43,15 +43,18 @@ def test_the_committed_example_files_match_a_generated_example_release() -> None
 @pytest.mark.slow
 @pytest.mark.parametrize("page", ["how-to/verify.md", "how-to/check-revocations.md"])
 def test_the_commands_of_a_guide_print_what_it_shows(page: str, tmp_path: Path) -> None:
-    directory, guide = shutil.copytree(EXAMPLES, tmp_path / "examples"), (DOCS / page).read_text()
+    directory = shutil.copytree(EXAMPLES, tmp_path / "examples")
+    guide = (DOCS / page).read_text()
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
 
     def transcript(block: re.Match[str]) -> str:
-        text, exit_code = "", 0
+        text = ""
+        exit_code = 0
         for line in re.findall(r"^\$ (.*)", block[1], re.MULTILINE):
             shell = ["sh", "-c", f"exec 2>&1; (exit {exit_code}); {line}"]
             ran = subprocess.run(shell, cwd=directory, env=environment, capture_output=True, text=True)
-            text, exit_code = f"{text}$ {line}\n{ran.stdout}", ran.returncode
+            text = f"{text}$ {line}\n{ran.stdout}"
+            exit_code = ran.returncode
         return f"```console\n{text}```"
 
     compare(DOCS / page, re.sub(r"```console\n(.*?)```", transcript, guide, flags=re.DOTALL).encode())

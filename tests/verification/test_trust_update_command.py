@@ -23,7 +23,8 @@ def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
         return {path.name: path.read_bytes() for path in downloads.directory.iterdir()}
 
     downloads.put("offered.json", status)
-    before, ran = files(), downloads.run("trust update --status offered.json --json")
+    before = files()
+    ran = downloads.run("trust update --status offered.json --json")
     assert ran.json["trusted"] is (ran.exit == 0)
     assert ran.exit == 0 or files() == before
     return ran.exit, ran.json.get("code")
@@ -36,15 +37,18 @@ def kept(downloads: ConsumerDir) -> bytes:
 def test_trust_update_changes_only_the_pinned_root_and_policy_and_saves_the_status_file(
     downloads: ConsumerDir,
 ) -> None:
-    acme, file = downloads.acme, downloads.directory / "trust.json"
+    acme = downloads.acme
+    file = downloads.directory / "trust.json"
     acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
     file.chmod(0o640)
-    status, now = acme.status(), acme.log.governance
+    status = acme.status()
+    now = acme.log.governance
     assert update(downloads, status) == (0, None)
     assert read_trust(file.read_bytes()) == replace(
         acme.trust, root=now.root.digest, oldest_policy=now.policy.digest
     )
-    assert (kept(downloads), file.stat().st_mode & 0o777) == (status, 0o640)
+    assert kept(downloads) == status
+    assert file.stat().st_mode & 0o777 == 0o640
     assert downloads.answer() == (0, None), "the kept status vouches for the older bundle"
 
 
@@ -95,7 +99,8 @@ def test_the_newer_of_two_status_files_under_the_same_policy_is_saved(downloads:
     downloads.acme.now += HOUR
     later = downloads.acme.status()
     for offered, expected in ((earlier, earlier), (later, later), (earlier, later)):
-        assert (update(downloads, offered), kept(downloads)) == ((0, None), expected)
+        assert update(downloads, offered) == (0, None)
+        assert kept(downloads) == expected
 
 
 def kept_revocations(downloads: ConsumerDir) -> int:
@@ -105,7 +110,8 @@ def kept_revocations(downloads: ConsumerDir) -> int:
 def with_and_without(acme: ExampleOrg, action: str = "revoke") -> tuple[bytes, bytes]:
     """Return a status file with an unwitnessed revocation, and a later one from which it was dropped."""
     acme.status()
-    entry, outcomes = acme.log.entries[-1], acme.outcomes()
+    entry = acme.log.entries[-1]
+    outcomes = acme.outcomes()
     asked = acme.approve(acme.submit_request(action=action), "alice bob carol dan")
     acme.commit(asked)
     revoking = acme.log.status_file(entry, outcomes, acme.now, recent=[asked])
@@ -124,7 +130,8 @@ def test_a_revocation_that_a_newer_status_file_omits_is_kept_while_it_is_in_effe
     downloads.put("offered.json", without)
     warning = "omits a revocation that you have seen (widget 1.0)"
     assert warning in downloads.run("trust update --status offered.json").text
-    assert (kept(downloads), downloads.answer()) == (without, (4, code))
+    assert kept(downloads) == without
+    assert downloads.answer() == (4, code)
     downloads.acme.now += 4 * DAY
     assert warning not in downloads.run("trust update --status offered.json").text
     assert kept_revocations(downloads) == later
@@ -134,14 +141,16 @@ def test_a_revocation_leaves_the_trust_file_when_the_status_has_it_again(downloa
     for status in with_and_without(downloads.acme):
         assert update(downloads, status) == (0, None)
     assert update(downloads, downloads.acme.status()) == (0, None)
-    assert (kept_revocations(downloads), downloads.answer()) == (0, (4, "release.revoked"))
+    assert kept_revocations(downloads) == 0
+    assert downloads.answer() == (4, "release.revoked")
 
 
 def test_the_revocation_of_an_older_offered_status_is_kept_too(downloads: ConsumerDir) -> None:
     revoking, without = with_and_without(downloads.acme)
     downloads.put("trust.status.json", without)
     assert update(downloads, revoking) == (0, None)
-    assert (kept(downloads), downloads.answer()) == (without, (4, "release.revoked"))
+    assert kept(downloads) == without
+    assert downloads.answer() == (4, "release.revoked")
 
 
 @pytest.mark.parametrize("writes", [0, 1, 2])
@@ -151,7 +160,8 @@ def test_a_crash_during_the_update_does_not_lose_a_revocation_that_the_new_statu
     revoking, without = with_and_without(downloads.acme)
     downloads.put("trust.status.json", revoking)
     downloads.put("offered.json", without)
-    rename, remaining = os.replace, iter(range(writes))
+    rename = os.replace
+    remaining = iter(range(writes))
 
     def rename_until_crash(draft: str, target: str) -> None:
         if next(remaining, None) is None:
@@ -166,14 +176,16 @@ def test_a_crash_during_the_update_does_not_lose_a_revocation_that_the_new_statu
 def test_a_saved_revocation_that_was_never_logged_does_not_block_a_root_update(
     downloads: ConsumerDir,
 ) -> None:
-    acme, other = downloads.acme, ExampleOrg()
+    acme = downloads.acme
+    other = ExampleOrg()
     other.release(action="revoke", version="99", artifacts=())
     downloads.put("trust.status.json", other.status())
     acme.now += HOUR
     acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
     assert update(downloads, acme.status()) == (0, None)
     pinned = read_trust((downloads.directory / "trust.json").read_bytes()).root
-    assert (pinned, kept_revocations(downloads)) == (acme.log.governance.root.digest, 1)
+    assert pinned == acme.log.governance.root.digest
+    assert kept_revocations(downloads) == 1
     assert downloads.answer() == (0, None)
 
 
@@ -194,14 +206,17 @@ def test_updating_a_symlinked_trust_file_preserves_the_symlink(downloads: Consum
     link = downloads.directory / "trust.json"
     link.symlink_to(link.rename(downloads.directory / "shared.json"))
     assert update(downloads, downloads.acme.status()) == (0, None)
-    assert (link.is_symlink(), b"oldest_policy" in link.read_bytes()) == (True, True)
+    assert link.is_symlink() is True
+    assert b"oldest_policy" in link.read_bytes()
 
 
 def test_verification_still_works_after_a_crash_between_the_two_file_writes(
     downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     downloads.acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
-    status, rename, renamed = downloads.acme.status(), os.replace, []
+    status = downloads.acme.status()
+    rename = os.replace
+    renamed = []
     downloads.put("offered.json", status)
 
     def rename_once(draft: str, target: str) -> None:
@@ -221,16 +236,19 @@ def test_a_lifted_revocation_does_not_replace_a_later_one_that_was_dropped(downl
     acme = downloads.acme
     acme.release(action="revoke")
     downloads.put(BUNDLE, acme.release(lifts=frozenset({acme.outcomes()[-1].commit})))
-    assert (update(downloads, acme.status()), downloads.answer()) == ((0, None), (0, None))
+    assert update(downloads, acme.status()) == (0, None)
+    assert downloads.answer() == (0, None)
     for status in with_and_without(acme):
-        assert (update(downloads, status), downloads.answer()) == ((0, None), (4, "release.revoked"))
+        assert update(downloads, status) == (0, None)
+        assert downloads.answer() == (4, "release.revoked")
 
 
 def test_a_flood_of_revocations_neither_stops_the_update_nor_displaces_a_kept_one(
     downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(trust_update_command, "MAX_KEPT_BYTES", 600)
-    acme, forged = downloads.acme, ExampleOrg()
+    acme = downloads.acme
+    forged = ExampleOrg()
     for status in with_and_without(acme):
         assert update(downloads, status) == (0, None)
     for version in range(90, 99):

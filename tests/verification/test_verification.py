@@ -15,29 +15,28 @@ from tests.harness.consumer_dir import ConsumerDir
 def test_the_verify_function_returns_the_release_and_prints_nothing(
     downloads: ConsumerDir, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    file, trust, at = (
-        downloads.directory / "widget.tar.gz",
-        downloads.directory / "trust.json",
-        downloads.acme.now,
-    )
+    file = downloads.directory / "widget.tar.gz"
+    trust = downloads.directory / "trust.json"
+    at = downloads.acme.now
     verified = quorumseal.verify(file, trust=trust, at=at)
-    assert (verified.product, verified.version) == ("widget", "1.0")
-    assert (verified.provisional_until, verified.revocations_known_until) == (None, None)
+    assert verified.product == "widget"
+    assert verified.version == "1.0"
+    assert verified.provisional_until is None
+    assert verified.revocations_known_until is None
     printed = downloads.verify(f"{file} --json").json
     assert [*verified.files] == printed["files"]
     assert {role: [*names] for role, names in verified.approvals.items()} == printed["approvals"]
-    assert (verified.approved_at, repr(verified)) == (at, "<Verified widget 1.0, approved on 2027-01-04>")
+    assert verified.approved_at == at
+    assert repr(verified) == "<Verified widget 1.0, approved on 2027-01-04>"
     status = downloads.put("elsewhere.json", downloads.acme.status())
     assert quorumseal.verify(str(file), trust=trust, status=status, at=at).revocations_known_until == at
     assert capsys.readouterr() == ("", "")
 
 
 def test_the_verify_function_raises_an_error_with_a_code_and_a_message(downloads: ConsumerDir) -> None:
-    file, trust, at = (
-        downloads.directory / "widget.tar.gz",
-        downloads.directory / "trust.json",
-        downloads.acme.now,
-    )
+    file = downloads.directory / "widget.tar.gz"
+    trust = downloads.directory / "trust.json"
+    at = downloads.acme.now
     with pytest.raises(
         quorumseal.QuorumsealError, match=r"^Do not use .* you expected version 2\.0$"
     ) as caught:

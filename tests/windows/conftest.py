@@ -18,7 +18,8 @@ def wine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Wine]:
     """Yield a running Wine. Each test process has its own copy, because pipes and the registry are global."""
     if not (installed := os.environ.get("QUORUMSEAL_TEST_WINE")):
         pytest.skip("Windows, for lack of a Wine installation in QUORUMSEAL_TEST_WINE")
-    running, prefix = Wine(Path(installed)), tmp_path_factory.mktemp("wine")
+    running = Wine(Path(installed))
+    prefix = tmp_path_factory.mktemp("wine")
     for part in (Path(installed) / "prefix").iterdir():
         # Hard links avoid copying 700 MB of system files. Only the registry files are ever modified.
         linked = part.is_dir() and part.stat().st_dev == prefix.stat().st_dev

@@ -100,7 +100,8 @@ def test_no_command_ends_in_a_traceback(org: ProcessOrg) -> None:
 @contextmanager
 def restoring(file: Path) -> Iterator[Path]:
     """Restore a file's content and permissions afterward."""
-    content, mode = file.read_bytes(), file.stat().st_mode
+    content = file.read_bytes()
+    mode = file.stat().st_mode
     try:
         yield file
     finally:
@@ -161,7 +162,8 @@ def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: ProcessOrg) -> 
 
 
 def test_artifacts_that_are_named_like_programs_never_run(org: ProcessOrg) -> None:
-    bob, names = org.computer("bob"), ["less.exe", "notepad.exe", "editor.exe", "python.exe"]
+    bob = org.computer("bob")
+    names = ["less.exe", "notepad.exe", "editor.exe", "python.exe"]
     source = 'package main\nimport "os"\nfunc main() { os.WriteFile("it-ran", nil, 0o644) }\n'
     (bob / "main.go").write_text(source)
     run("go", "build", "-C", bob, "-o", "planted.exe", "main.go", GOOS="windows", CGO_ENABLED="0")

@@ -118,7 +118,9 @@ with contextlib.suppress(OSError):
     for module in "pickle", "quorumseal", "sitecustomize":
         (tmp_path / f"{module}.py").write_text("open('ran', 'w')")
     seen = run_script(wine, script, tmp_path)
-    assert ("environment" in seen, "secret" in seen, (tmp_path / "ran").exists()) == (True, False, False)
+    assert "environment" in seen
+    assert "secret" not in seen
+    assert not (tmp_path / "ran").exists()
 
 
 @pytest.mark.parametrize("function", ["SetInformationJobObject", "AssignProcessToJobObject"])

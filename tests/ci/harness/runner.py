@@ -58,7 +58,8 @@ class FakeRunner:
     """A fresh machine in GitHub Actions: its workspace is empty, as in a job without checkout."""
 
     def __init__(self, directory: Path, action: Path) -> None:
-        self.directory, self.action = directory, directory.with_name("action")
+        self.directory = directory
+        self.action = directory.with_name("action")
         shutil.copytree(action, self.action)
         (directory / "temp").mkdir(parents=True)
         put_program(directory, "sleep", "")

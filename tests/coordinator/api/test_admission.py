@@ -69,7 +69,8 @@ def test_a_call_without_a_message_is_refused_as_malformed(grpc_org: GrpcOrg) -> 
 def test_an_initial_signer_cannot_write_to_the_log_before_the_organization_is_created(
     without_log: GrpcOrg, method: str, code: str
 ) -> None:
-    invitation, org = without_log.invite("dan"), InMemoryOrg()
+    invitation = without_log.invite("dan")
+    org = InMemoryOrg()
     without_log.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
     messages = {
         "SubmitStatement": wire.SubmitStatementRequest(
@@ -153,7 +154,8 @@ def test_a_failed_call_does_not_end_as_a_success_if_its_error_cannot_be_sent(
     error: Exception, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """If the handler returned normally, gRPC would send the status OK."""
-    context, respond = Mock(abort=AsyncMock(side_effect=TimeoutError)), AsyncMock(side_effect=error)
+    context = Mock(abort=AsyncMock(side_effect=TimeoutError))
+    respond = AsyncMock(side_effect=error)
     monkeypatch.setattr(CallDispatcher, "_admit", AsyncMock(return_value=Mock()))
     with pytest.raises(asyncio.CancelledError):
         asyncio.run(CallDispatcher(Mock(), Limits())._serve("SubmitStatement", context, respond))

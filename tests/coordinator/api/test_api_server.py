@@ -28,14 +28,13 @@ def test_a_standby_refuses_rpcs_until_the_writer_stops_and_then_serves_them(post
             first.close()
             eventually(lambda: standby.api.calls_in_progress)
             transport.submit(sign(standby.draft("2.0"), "rita"), ())
-            assert (page.result(MAX_WAIT_SECONDS).start, len(page.result(MAX_WAIT_SECONDS).entries)) == (
-                size,
-                1,
-            )
+            assert page.result(MAX_WAIT_SECONDS).start == size
+            assert len(page.result(MAX_WAIT_SECONDS).entries) == 1
 
 
 def test_shutdown_ends_waiting_rpcs_with_a_closing_error(grpc_org: GrpcOrg) -> None:
-    transport, state = grpc_org.link("dan"), grpc_org.state
+    transport = grpc_org.link("dan")
+    state = grpc_org.state
     with ThreadPoolExecutor() as pool:
         page = pool.submit(transport.read_log, state.policy.log.origin, state.size, wait_seconds=60)
         eventually(lambda: grpc_org.api.calls_in_progress)
@@ -59,7 +58,8 @@ def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(grpc_
 
     assert f"cannot listen on {grpc_org.address}" in str(error_of(server(grpc_org.address).start))
     with closing(server("127.0.0.1:0")) as api:
-        address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
+        address = f"127.0.0.1:{api.start()}"
+        shown[0] = make_self_signed([SERVER_NAME])
         with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:
             assert link.read_log(None, 0).entries
         assert error_of(grpc_org.link("dan", address=address).get_pending).facts["cause"] == "certificate"

@@ -49,7 +49,8 @@ def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(grpc_
 
 def test_the_server_refuses_tls_versions_before_1_3(grpc_org: GrpcOrg) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["h2"])
     host, _, port = grpc_org.address.partition(":")

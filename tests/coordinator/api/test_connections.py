@@ -31,7 +31,8 @@ SETTINGS_ACK = b"\0\0\0\4\1" + bytes(4)
 UNKNOWN_FRAME = b"\x00\x3f\xf7\x55" + bytes(5 + 0x3FF7)
 """An HTTP/2 frame of 16 KiB, which a server must read and ignore."""
 CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-CONTEXT.check_hostname, CONTEXT.verify_mode = False, ssl.CERT_NONE
+CONTEXT.check_hostname = False
+CONTEXT.verify_mode = ssl.CERT_NONE
 CONTEXT.set_alpn_protocols(["h2"])
 
 
@@ -59,7 +60,8 @@ def is_open(connection: ssl.SSLSocket) -> bool:
 @contextmanager
 def flooding(address: str) -> Iterator[None]:
     """Keep opening connections from 127.0.0.1. The block starts once they are over the limit."""
-    connections, is_over = list[ssl.SSLSocket](), threading.Event()
+    connections = list[ssl.SSLSocket]()
+    is_over = threading.Event()
 
     def flood() -> None:
         while not is_over.wait(0.005):
@@ -109,7 +111,8 @@ def test_the_network_with_the_most_connections_loses_its_oldest(tmp_path: Path) 
 
 def long_poll(org: GrpcOrg, name: str) -> Any:
     """Start a long poll on a new connection, and return its future once the coordinator has admitted it."""
-    before, state = org.api.calls_in_progress, org.state
+    before = org.api.calls_in_progress
+    state = org.state
     request = wire.ReadLogRequest(
         origin=state.policy.log.origin, start_index=state.size, max_wait=write_duration(60)
     )

@@ -66,7 +66,8 @@ def test_oversized_and_compressed_messages_are_refused(grpc_org: GrpcOrg) -> Non
 
 @pytest.mark.slow
 def test_corrupted_messages_cause_no_internal_error_or_log_entry_in_any_rpc(grpc_org: GrpcOrg) -> None:
-    chance, size = random.Random(1), grpc_org.state.size
+    chance = random.Random(1)
+    size = grpc_org.state.size
     whole = wire.SubmitStatementRequest(
         statement=write_envelope(sign(grpc_org.draft(), "rita"))
     ).SerializeToString()
@@ -95,7 +96,8 @@ def test_internal_errors_reveal_no_details_and_the_application_log_omits_request
     assert "hunter2" not in repr(vars(caplog.records[0]))
     monkeypatch.setattr(grpc_org.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
     error = error_of(grpc_org.link("dan").read_log, None, 0)
-    assert (error.code, error.facts) == ("coordinator.internal_error", {})
+    assert error.code == "coordinator.internal_error"
+    assert error.facts == {}
 
 
 @pytest.mark.slow
@@ -132,7 +134,8 @@ def test_a_flood_of_unauthenticated_rpcs_does_not_lock_out_members(tmp_path: Pat
 def test_unread_responses_are_limited_for_each_caller(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    file, made = Attachment(data=bytes(2 << 20)), []
+    file = Attachment(data=bytes(2 << 20))
+    made = []
     with GrpcOrg(str(tmp_path / "database"), call_seconds=3) as grpc_org:
         draft = grpc_org.draft(evidence=(Evidence(name="large", attachment=file.digest),))
         grpc_org.link("rita").submit(sign(draft, "rita"), [file])
@@ -172,7 +175,8 @@ def test_a_caller_who_disconnects_cannot_queue_more_work_than_their_concurrency_
 @pytest.mark.slow
 def test_an_idle_connection_is_ended(tmp_path: Path) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols(["h2"])
     with GrpcOrg(str(tmp_path / "database"), idle_seconds=1) as grpc_org:
         host, _, port = grpc_org.address.partition(":")

@@ -42,14 +42,16 @@ def test_a_record_says_who_has_signed_and_who_is_missing(grpc_org: GrpcOrg) -> N
         ([one.signer for one in role.approvals], [*role.pending_approvers])
         for role in record.requests[0].roles
     ]
-    assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
+    assert record.verdict.state == "waiting"
+    assert seats == [(["alice"], []), ([], ["carol", "dan"])]
 
 
 @pytest.mark.slow
 def test_records_are_listed_page_by_page_the_newest_first(grpc_org: GrpcOrg) -> None:
     for version in "123":
         grpc_org.submit_request(version)
-    pages, token = list[list[str]](), ""
+    pages = list[list[str]]()
+    token = ""
     while not pages or token:
         asked = wire.ListReleasesRequest(page_size=2, page_token=token).SerializeToString()
         answer = wire.ListReleasesResponse.FromString(call_raw_rpc(grpc_org, "ListReleases", asked))

@@ -49,7 +49,8 @@ def test_a_proposals_response_says_whether_the_policy_was_adopted(grpc_org: Grpc
         proposal = grpc_org.propose(signers)
         sent = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json())).SerializeToString()
         response = wire.SubmitProposalResponse.FromString(call_raw_rpc(grpc_org, "SubmitProposal", sent))
-        assert (response.policy_digest, response.adopted) == (proposal.policy.digest, is_adopted)
+        assert response.policy_digest == proposal.policy.digest
+        assert response.adopted == is_adopted
 
 
 def test_an_enrollments_response_names_the_signer(grpc_org: GrpcOrg) -> None:
@@ -61,9 +62,11 @@ def test_an_enrollments_response_names_the_signer(grpc_org: GrpcOrg) -> None:
 def test_an_error_has_a_status_that_matches_its_code_and_message(grpc_org: GrpcOrg) -> None:
     call: Any = grpc_org.channel().unary_unary(f"/{SERVICE}/ListReleases")
     failed = call.future(wire.ListReleasesRequest(page_token="x").SerializeToString(), 30, token_of("dan"))
-    status, info = Status.FromString(dict(failed.trailing_metadata())["grpc-status-details-bin"]), ErrorInfo()
+    status = Status.FromString(dict(failed.trailing_metadata())["grpc-status-details-bin"])
+    info = ErrorInfo()
     assert failed.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert (status.code, status.message) == (failed.code().value[0], failed.details())
+    assert status.code == failed.code().value[0]
+    assert status.message == failed.details()
     assert status.message == "message.malformed: The message that was sent has an invalid page_token"
     assert status.details[0].Unpack(info)
     assert info == ErrorInfo(

@@ -96,7 +96,8 @@ def test_neither_a_stranger_nor_garbage_nor_a_standby_coordinator_reaches_the_se
     assert error_of(call_raw_rpc, grpc_org, method, b"\x78\x01").code == "message.unknown_field"
     grpc_org.writer.close()
     assert error_of(call_raw_rpc, grpc_org, method, b"").code == "coordinator.standby"
-    assert (fake.callers, fake.find_status.called) == ([], False)
+    assert fake.callers == []
+    assert fake.find_status.called is False
 
 
 @pytest.mark.parametrize("method", ["PollSigningTask", "GetReleaseKeyStatus"])
@@ -119,7 +120,8 @@ def test_an_oversized_reply_or_acceptance_does_not_reach_the_service(
 def test_a_poll_names_the_callers_agent_key_and_waits_without_blocking_its_other_calls(
     grpc_org: GrpcOrg, fake: FakeService
 ) -> None:
-    transport, acceptance = grpc_org.link("dan"), "a" * 64
+    transport = grpc_org.link("dan")
+    acceptance = "a" * 64
     with ThreadPoolExecutor() as threads:
         poll = threads.submit(transport.poll_signing_task, wire.PollSigningTaskRequest(acceptance=acceptance))
         eventually(lambda: fake.polls)
@@ -166,7 +168,8 @@ def test_a_member_who_is_not_a_holder_can_neither_receive_nor_answer_a_holders_t
 ) -> None:
     monkeypatch.setattr("coordinator.release_key.holder_mailboxes.MAX_REPLY_SECONDS", MAX_WAIT_SECONDS)
     monkeypatch.setattr("coordinator.release_key.holder_mailboxes._MAX_IDLE_SECONDS", MAX_WAIT_SECONDS)
-    mailboxes, dan = HolderMailboxes(), key("dan/witness").id
+    mailboxes = HolderMailboxes()
+    dan = key("dan/witness").id
     grpc_org.release_keys = ReleaseKeyCalls(poll=mailboxes.poll, find_status=Mock())
     with ThreadPoolExecutor() as threads:
         asked = threads.submit(mailboxes.ask, {"dan": dan}, wire.SigningTask(key_id=FIRST_HEAD))
@@ -227,7 +230,9 @@ def test_a_client_reads_an_unknown_reason_as_a_refusal(grpc_org: GrpcOrg, fake: 
 def test_the_service_lists_a_limited_number_of_failing_releases_but_finds_any_release_by_name(
     grpc_org: GrpcOrg,
 ) -> None:
-    context, stop, transport = grpc_org.service_context(), threading.Event(), grpc_org.link("bob")
+    context = grpc_org.service_context()
+    stop = threading.Event()
+    transport = grpc_org.link("bob")
     stop.set()
     service.serve(context, stop)
     grpc_org.release_keys = context.release_keys
@@ -246,7 +251,8 @@ def test_the_service_lists_a_limited_number_of_failing_releases_but_finds_any_re
 
     status = transport.get_release_key_status()
 
-    assert (len(status.waiting), status.certificates) == (MAX_WAITING_SIGNATURES, certificates)
+    assert len(status.waiting) == MAX_WAITING_SIGNATURES
+    assert status.certificates == certificates
     assert old not in status.waiting
     assert transport.get_release_key_status(old).waiting == {old: [STOPPED]}
     assert transport.get_release_key_status("gadget@1.0").waiting == {}

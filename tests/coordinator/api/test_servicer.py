@@ -33,14 +33,16 @@ def evidence(*files: Attachment) -> tuple[Evidence, ...]:
 @pytest.mark.slow
 def test_a_release_can_be_requested_approved_and_fetched_as_a_bundle_over_grpc(database_url: str) -> None:
     with GrpcOrg(database_url) as grpc_org:
-        asked, dan = grpc_org.approve(grpc_org.submit_request()), grpc_org.link("dan")
+        asked = grpc_org.approve(grpc_org.submit_request())
+        dan = grpc_org.link("dan")
         assert error_of(dan.get_published, asked.digest).code == "status.missing"
         grpc_org.witness()
         published = dan.get_published(asked.digest)
         assert published.bundle_name == "widget@1.0.quorumseal.json"
         assert len(read_file(published.bundle, Bundle).entries) == 4
         page = dan.read_log(None, 0)
-        assert (len(page.entries), page.is_last) == (grpc_org.state.size, True)
+        assert len(page.entries) == grpc_org.state.size
+        assert page.is_last is True
 
 
 @pytest.mark.slow
@@ -49,16 +51,20 @@ def test_submitting_a_statement_is_idempotent_and_any_member_can_relay_it(grpc_o
     grpc_org.link("dan").submit(envelope, ())
     size = grpc_org.state.size
     grpc_org.link("rita").submit(envelope, ())
-    assert (grpc_org.state.size, len(grpc_org.state.open_ceremonies)) == (size, 1)
+    assert grpc_org.state.size == size
+    assert len(grpc_org.state.open_ceremonies) == 1
 
 
 def test_a_rule_error_reaches_the_client_with_its_code_and_facts(grpc_org: GrpcOrg) -> None:
     grpc_org.submit_request()
     error = error_of(grpc_org.submit_request)
-    assert (error.code, error.facts) == ("request.open_exists", {"release": "widget@1.0"})
+    assert error.code == "request.open_exists"
+    assert error.facts == {"release": "widget@1.0"}
 
 
-REASON, OTHER, LONG = attached(40), attached(40, b"y"), attached(MAX_TEXT_BYTES + 1)
+REASON = attached(40)
+OTHER = attached(40, b"y")
+LONG = attached(MAX_TEXT_BYTES + 1)
 HALVES = attached(MAX_ATTACHED_BYTES // 2), attached(MAX_ATTACHED_BYTES // 2 + 1)
 
 
@@ -80,7 +86,8 @@ def test_a_statement_with_the_wrong_attachments_is_refused_and_nothing_is_stored
     sent: tuple[Attachment, ...],
     code: str,
 ) -> None:
-    rita, draft = grpc_org.link("rita"), grpc_org.draft(reason=reason.digest, evidence=evidence(*files))
+    rita = grpc_org.link("rita")
+    draft = grpc_org.draft(reason=reason.digest, evidence=evidence(*files))
     assert error_of(rita.submit, sign(draft, "rita"), sent).code_and_cause == code
     assert not grpc_org.state.open_ceremonies
     assert not rita.get_attachments([attachment.digest for attachment in sent])
@@ -100,7 +107,8 @@ def test_maximum_size_attachments_are_returned_intact_and_unknown_digests_are_sk
 @pytest.mark.slow
 def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), attached_bytes_per_day=250_000) as grpc_org:
-        transport, file = grpc_org.link("dan"), attached(125_000)
+        transport = grpc_org.link("dan")
+        file = attached(125_000)
 
         def ask(version: str, by: str) -> None:
             transport.submit(sign(grpc_org.draft(version, by, evidence=evidence(file)), by), [file])
@@ -109,10 +117,8 @@ def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Pa
         ask("2", "carol")
         assert error_of(ask, "3", "carol").code_and_cause == "statement.quota attachments"
         ask("3", "rita")
-        asked, notes = (
-            [*grpc_org.state.open_ceremonies.values()][-1].request,
-            DecisionNotes(reason=REASON.digest).to_json(),
-        )
+        asked = [*grpc_org.state.open_ceremonies.values()][-1].request
+        notes = DecisionNotes(reason=REASON.digest).to_json()
         veto = Rejection(signer="carol", signed_at=now(), request=asked.digest, roles=names("security"))
         transport.submit(sign(replace(veto, notes=notes), "carol"), [REASON])
         assert asked.digest not in grpc_org.state.open_ceremonies
@@ -120,7 +126,9 @@ def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Pa
 
 @pytest.mark.slow
 def test_long_polling_the_log_uses_no_server_thread_or_concurrency_slot(grpc_org: GrpcOrg) -> None:
-    origin, size, links = grpc_org.state.policy.log.origin, grpc_org.state.size, [grpc_org.link("rita")] * 8
+    origin = grpc_org.state.policy.log.origin
+    size = grpc_org.state.size
+    links = [grpc_org.link("rita")] * 8
     assert links[0].read_log(origin, size, wait_seconds=0.01).entries == ()
     with ThreadPoolExecutor(len(links)) as pool:
         threads = threading.active_count()
@@ -134,7 +142,9 @@ def test_long_polling_the_log_uses_no_server_thread_or_concurrency_slot(grpc_org
 @pytest.mark.slow
 def test_reading_past_the_end_of_the_log_returns_the_checkpoint_without_waiting(grpc_org: GrpcOrg) -> None:
     page = grpc_org.link("dan").read_log(grpc_org.state.policy.log.origin, 2**64 - 1, wait_seconds=60)
-    assert (page.start, page.entries, bool(page.checkpoint)) == (grpc_org.state.size, (), True)
+    assert page.start == grpc_org.state.size
+    assert page.entries == ()
+    assert bool(page.checkpoint) is True
 
 
 def test_get_policy_returns_the_signed_policy_and_its_root_chain(grpc_org: GrpcOrg) -> None:
@@ -145,13 +155,13 @@ def test_get_policy_returns_the_signed_policy_and_its_root_chain(grpc_org: GrpcO
 
 @pytest.mark.slow
 def test_a_veto_with_unknown_note_fields_is_accepted_with_its_reason(grpc_org: GrpcOrg) -> None:
-    request, reason, transport = grpc_org.submit_request(), attached(100), grpc_org.link("carol")
+    request = grpc_org.submit_request()
+    reason = attached(100)
+    transport = grpc_org.link("carol")
     notes: dict[str, Any] = {"reason": reason.digest, "future_field": request.digest}
     veto = Rejection(
         signer="carol", signed_at=now(), request=request.digest, roles=names("security"), notes=notes
     )
     transport.submit(sign(veto, "carol"), [reason])
-    assert (grpc_org.state.open_ceremonies, transport.get_attachments([reason.digest])) == (
-        {},
-        {reason.digest: reason},
-    )
+    assert grpc_org.state.open_ceremonies == {}
+    assert transport.get_attachments([reason.digest]) == {reason.digest: reason}

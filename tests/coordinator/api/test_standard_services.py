@@ -22,7 +22,8 @@ from quorumseal.rpc.protobuf_conversion import SERVICE
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, token_of
 from tests.harness.waiting import eventually, wait_for_event
 
-SERVING, NOT_SERVING = HealthCheckResponse.SERVING, HealthCheckResponse.NOT_SERVING
+SERVING = HealthCheckResponse.SERVING
+NOT_SERVING = HealthCheckResponse.NOT_SERVING
 
 
 def health_of(grpc_org: GrpcOrg) -> Any:

@@ -71,7 +71,8 @@ def test_a_signer_downloads_what_the_requester_uploaded(org: GrpcOrg, content: b
 
 
 def test_an_interrupted_upload_resumes_after_a_restart(org: GrpcOrg) -> None:
-    asked, seen = request_files(org, LARGE), list[int]()
+    asked = request_files(org, LARGE)
+    seen = list[int]()
     assert [begin(org, asked, LARGE), begin(org, asked, LARGE)] == [CHUNK_BYTES - 1] * 2
     assert download(org, LARGE) == "storage.missing"
     restart(org)
@@ -153,7 +154,8 @@ def test_an_upload_for_a_malformed_request_digest_is_refused(org: GrpcOrg) -> No
     ids=["wrong bytes", "more than announced", "huge file", "huge chunk"],
 )
 def test_a_bad_chunk_leaves_nothing_behind(org: GrpcOrg, size: int, data: bytes, code: str) -> None:
-    asked, chunk = request_files(org, b"good"), ArtifactChunk(size=size, data=data)
+    asked = request_files(org, b"good")
+    chunk = ArtifactChunk(size=size, data=data)
     assert (
         code_of(lambda: org.link("rita").put_artifact(asked.digest, sha256(b"good").digest(), 0, chunk))
         == code
@@ -252,14 +254,13 @@ def test_a_failing_disk_is_reported_and_a_retry_succeeds(
 
 
 def test_a_file_is_deleted_only_when_no_request_needs_it(org: GrpcOrg) -> None:
-    first, second = (
-        request_files(org, b"shared", b"own"),
-        request_files(org, b"shared", version="2.0", by="dan"),
-    )
+    first = request_files(org, b"shared", b"own")
+    second = request_files(org, b"shared", version="2.0", by="dan")
     assert [upload(org, first, file) for file in (b"shared", b"own")] == [None, None]
     cancel(org, first)
     org.artifacts.sweep()
-    assert (download(org, b"shared"), download(org, b"own")) == (None, "storage.missing")
+    assert download(org, b"shared") is None
+    assert download(org, b"own") == "storage.missing"
     cancel(org, second)
     org.artifacts.sweep()
     assert bytes_on_disk(org) == 0
@@ -342,7 +343,8 @@ def test_an_upload_counts_as_running_until_it_completes_or_stalls(
             return org.artifacts.is_uploading(org.state.open_ceremonies[asked.digest])
 
     asked = request_files(org, LARGE)
-    assert (is_uploading_after(asked, 0), is_uploading_after(asked, 2)) == (True, False)
+    assert is_uploading_after(asked, 0) is True
+    assert is_uploading_after(asked, 2) is False
     for minutes, expected in (
         (10, True),
         (31, False),
@@ -376,7 +378,8 @@ def test_only_an_administrator_uploads_a_shipped_list_and_only_if_a_policy_names
     propose_list(org, LARGE)
     assert upload_list(org, LARGE, by="dan") == "storage.not_allowed"
     propose_list(org, huge := bytes(MAX_SHIPPED_BYTES + 1))
-    assert (upload_list(org, huge), bytes_on_disk(org)) == ("limit.size", 0)
+    assert upload_list(org, huge) == "limit.size"
+    assert bytes_on_disk(org) == 0
     assert upload_list(org, LARGE) is download(org, LARGE, by="bob") is None
 
 
@@ -393,7 +396,8 @@ def test_a_shipped_list_is_kept_from_its_proposal_until_a_policy_replaces_it(org
     org.artifacts.sweep()
     assert download(org, b"first") is None
     propose_list(org, b"second", by="alice bob")
-    assert (upload_list(org, b"second"), download(org, b"first")) == (None, "storage.missing")
+    assert upload_list(org, b"second") is None
+    assert download(org, b"first") == "storage.missing"
 
 
 def test_shipped_lists_of_evicted_proposals_are_deleted_so_they_cannot_fill_the_disk(org: GrpcOrg) -> None:

@@ -26,7 +26,8 @@ def kept(files: ApprovedFiles, org: InMemoryOrg, days: int) -> str:
 
 
 def test_approved_files_expire_except_for_the_baselines() -> None:
-    org, files = InMemoryOrg(), ApprovedFiles(90 * DAY)
+    org = InMemoryOrg()
+    files = ApprovedFiles(90 * DAY)
     for number, version in enumerate(VERSIONS, 1):
         release(org, version)
         assert kept(files, org, 0) == VERSIONS[:number]
@@ -52,7 +53,8 @@ def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_timeou
 
 
 def test_the_stored_files_of_expired_requests_are_kept_for_seven_days_newest_first() -> None:
-    org, files = InMemoryOrg(), ExpiredFiles()
+    org = InMemoryOrg()
+    files = ExpiredFiles()
     first, second, _ = stored = [sha256(version).digest() for version in (b"1", b"2", b"3")]
     org.cancel(org.submit_request(version="3"), "rita")
     for name, version in ("rita", "1"), ("bob", "2"), ("bob", "never-uploaded"):
@@ -68,7 +70,8 @@ def test_the_stored_files_of_expired_requests_are_kept_for_seven_days_newest_fir
 def test_startup_reads_no_commit_entries_from_long_before_the_retention_period(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    org, commits = InMemoryOrg(), list[StoredEntry]()
+    org = InMemoryOrg()
+    commits = list[StoredEntry]()
     for version in "5678":
         release(org, version)
     org.wait(91 * DAY)

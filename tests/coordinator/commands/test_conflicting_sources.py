@@ -89,7 +89,9 @@ def test_a_longer_export_does_not_win_against_one_with_a_veto() -> None:
 
     refused = run_operator_command(f"coordinator restore {files} {NEW_LOG}", exit_code=None)
 
-    assert (refused.exit, refused.code, DIRECTORY.exists()) == (3, "log.fork", False)
+    assert refused.exit == 3
+    assert refused.code == "log.fork"
+    assert not DIRECTORY.exists()
     assert "Only in alice: the release of widget 3.0 (it has a bundle);" in refused.text
     assert "Only in carol, dan: carol's rejection of widget 2.0 (confirmed);" in refused.text
     assert "--discard FILE" in refused.text
@@ -125,7 +127,8 @@ def test_an_invented_organization_does_not_win_and_adds_nothing_when_it_is_disca
 
     refused = run_operator_command(command, exit_code=None)
 
-    assert (refused.exit, DIRECTORY.exists()) == (3, False)
+    assert refused.exit == 3
+    assert not DIRECTORY.exists()
     assert "different organizations that have the same name" in refused.text
     run_operator_command(f"{command} --discard mallory")
     assert stored_state().checkpoint == real.state.checkpoint
@@ -150,7 +153,8 @@ def test_an_invented_organization_that_claims_the_real_policies_and_outcomes_doe
         f"coordinator restore {export(org, 'alice')} mallory {NEW_LOG}", exit_code=None
     )
 
-    assert (refused.exit, DIRECTORY.exists()) == (3, False)
+    assert refused.exit == 3
+    assert not DIRECTORY.exists()
 
 
 def test_the_end_of_a_finished_log_is_not_dropped() -> None:
@@ -164,7 +168,8 @@ def test_the_end_of_a_finished_log_is_not_dropped() -> None:
 
     refused = run_operator_command(f"coordinator restore {files} {NEW_LOG}", exit_code=None)
 
-    assert (refused.exit, DIRECTORY.exists()) == (3, False)
+    assert refused.exit == 3
+    assert not DIRECTORY.exists()
     assert "Only in carol: the revocation of widget 1.0" in refused.text
 
 
@@ -357,7 +362,8 @@ def test_a_restore_into_another_database_loses_nothing_that_the_configured_one_h
     org.block("dan", "alice bob")
     run_operator_command(f"coordinator restore {export(org, 'tuesday')}")
     run_operator_command(f"coordinator restore monday --database {tmp_path}/other.db")
-    assert (Path(settings().database).name, stored_state().blocked) == ("other.db", org.state.blocked)
+    assert Path(settings().database).name == "other.db"
+    assert stored_state().blocked == org.state.blocked
 
 
 @pytest.mark.parametrize("is_in_backup", [False, True])

@@ -55,7 +55,8 @@ def test_init_derives_the_listen_address_and_says_when_it_is_loopback_only(
     options: str, address: str, listen: str
 ) -> None:
     shown = run_operator_command(f"{INIT} {options}").text
-    assert (settings().address, settings().listen) == (address, listen)
+    assert settings().address == address
+    assert settings().listen == listen
     assert ("only from this computer" in shown) == address.startswith(("127.", "localhost"))
 
 

@@ -85,7 +85,8 @@ def test_restoring_a_backup_behind_the_high_water_mark_requires_a_log_export(dat
     restored = run_operator_command(
         f"coordinator restore first.transfer {copy_log(org, 'copy')} monday --json"
     ).json
-    assert (restored["entries"], restored["waits"]) == (org.state.size, True)
+    assert restored["entries"] == org.state.size
+    assert restored["waits"] is True
 
 
 def test_a_restore_does_not_need_the_system_temporary_directory(
@@ -107,7 +108,8 @@ def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, p
     assert settings().database == postgresql_url
     run_operator_command("coordinator backup back")
     run_operator_command("coordinator restore back --database again.db")
-    assert (settings().database, entries()) == (str(Path("again.db").absolute()), size)
+    assert settings().database == str(Path("again.db").absolute())
+    assert entries() == size
 
 
 @pytest.mark.slow
@@ -132,7 +134,8 @@ def test_restore_refuses_a_log_signed_by_another_key_even_into_an_empty_database
     refused = run_operator_command(
         f"coordinator restore {copy_log(org_of_yesterday(), 'forged')}", exit_code=3
     )
-    assert (refused.code, entries()) == ("coordinator.log_key", 0)
+    assert refused.code == "coordinator.log_key"
+    assert entries() == 0
 
 
 @pytest.mark.slow
@@ -170,7 +173,8 @@ def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
     run_operator_command("coordinator backup others --data-dir other")
     Path("cut").write_bytes(Path("first.transfer").read_bytes()[:-3])
     assert run_operator_command(f"coordinator restore {words}", exit_code=None).code_and_cause == code
-    assert (entries(), Path("empty").exists()) == (size, False)
+    assert entries() == size
+    assert not Path("empty").exists()
 
 
 @pytest.mark.slow

@@ -59,7 +59,8 @@ def can_call(label: str) -> bool:
 
 def add_auditor() -> None:
     now = datetime.now(UTC)
-    joined, sent = now - 40 * DAY, Invitation(name="olga", organization="acme", address="localhost:1")
+    joined = now - 40 * DAY
+    sent = Invitation(name="olga", organization="acme", address="localhost:1")
     enrollment = Enrollment(
         organization="acme", name="olga", agent_key=key("olga"), voucher=Key.of(sent.key.public)
     )

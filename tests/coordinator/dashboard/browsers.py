@@ -151,7 +151,8 @@ def open_firefox(profile: Path) -> Iterator[FirefoxTab]:
     lines = (f"user_pref({json.dumps(name)}, {json.dumps(value)});\n" for name, value in _PREFERENCES.items())
     (profile / "user.js").write_text("".join(lines))
     options = ["--headless", "--marionette", "--remote-allow-system-access", "--profile", str(profile)]
-    environment, port_file = {**os.environ, "HOME": str(profile)}, profile / "MarionetteActivePort"
+    environment = {**os.environ, "HOME": str(profile)}
+    port_file = profile / "MarionetteActivePort"
     with subprocess.Popen([program, *options], env=environment) as process:
         try:
             port = eventually(lambda: port_file.read_text() if port_file.exists() else "", "Firefox to start")

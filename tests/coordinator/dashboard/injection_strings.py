@@ -26,7 +26,8 @@ HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit")
 
 
 def org_that_says(texts: tuple[str, ...]) -> InMemoryOrg:
-    org, all_of_them = org_with_findings(at=FOUNDED), "\n".join(texts)
+    org = org_with_findings(at=FOUNDED)
+    all_of_them = "\n".join(texts)
     files = tuple(
         subject(f"{number}{text}".replace("/", "")[:100], b"%d" % number)
         for number, text in enumerate(texts[:8])

@@ -12,7 +12,8 @@ def test_a_release_that_needs_publish_is_listed_as_waiting_and_its_page_has_the_
     org = org_with_findings(**with_targets(manual=True))
     report(org, org.release(), "started delivered", "deployer", "site")
     with showing(org) as dashboard:
-        listing, page = dashboard.get("/releases").text, dashboard.get("/releases/widget/1.0").text
+        listing = dashboard.get("/releases").text
+        page = dashboard.get("/releases/widget/1.0").text
     assert "1 item is waiting for action" in listing
     assert "to deliver it now" in listing
     assert "deployer reported its delivery on" in page

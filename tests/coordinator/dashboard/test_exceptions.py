@@ -39,7 +39,8 @@ def with_every_exception() -> InMemoryOrg:
     targets = with_targets()
     signers = (*org.state.policy.signers, targets["signers"][-1])
     org.change(rules=POLICY.rules, signers=signers, notes=targets["notes"])
-    delivered, late = org.release("4.0"), org.release("4.1", by="bob carol")
+    delivered = org.release("4.0")
+    late = org.release("4.1", by="bob carol")
     same_files = org.release("4.2", artifacts=delivered.artifacts)
     for request in (delivered, same_files):
         report(org, request, "started delivered")
@@ -76,7 +77,8 @@ def test_every_period_has_the_same_exceptions_as_in_audit_check(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    org, seen = with_every_exception(), set[str]()
+    org = with_every_exception()
+    seen = set[str]()
     assert run(f"audit export pack --log {export_for_audit(org)}").exit == 7  # A comment was erased.
     with showing(org) as pages:
         for period in ("2024-01", "2024-02", "2024-03", "2024-04", "2024-05", "2024-Q2"):
@@ -99,7 +101,8 @@ def test_the_audit_page_shows_excerpts_only_behind_a_sign_in() -> None:
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             text = pages.get("/audit").text
-        assert (SCRIPT.message in text, SCRIPT.details[0] in text) == (True, behind_sign_in)
+        assert SCRIPT.message in text
+        assert (SCRIPT.details[0] in text) == behind_sign_in
 
 
 @pytest.mark.parametrize("behind_sign_in", [False, True])

@@ -51,7 +51,8 @@ def test_every_page_fits_the_viewport_and_passes_automated_wcag_checks(
         tab.evaluate(f"(function () {{ {AXE}\n}}).call(window)")
         for width, scheme in looks:
             tab.set_appearance(width, scheme)
-            assert (tab.evaluate(VIOLATIONS), tab.evaluate(OVERFLOWS)) == ([], False), (path, width, scheme)
+            assert tab.evaluate(VIOLATIONS) == [], (path, width, scheme)
+            assert tab.evaluate(OVERFLOWS) is False, (path, width, scheme)
 
 
 def test_hostile_text_runs_no_script_even_without_the_content_security_policy(browser: Browser) -> None:
@@ -63,7 +64,8 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
         page = context.new_page()
         for path in HOSTILE_PATHS:
             page.goto(pages.url(path))
-            assert (page.evaluate("window.ran"), page.evaluate(OVERFLOWS)) == (None, False), path
+            assert page.evaluate("window.ran") is None, path
+            assert page.evaluate(OVERFLOWS) is False, path
             assert "window.ran" in page.inner_text("main")
 
 

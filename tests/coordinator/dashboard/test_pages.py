@@ -117,7 +117,8 @@ def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, FAILED))
     org.cosign_checkpoint()
     with showing(org) as pages:
-        audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
+        audit = pages.get("/audit").text
+        release = pages.get("/releases/widget/1.0").text
     assert (
         "alice approved widget@1.0, accepting 1 warning: install-script; carol accepted 2 warnings" in audit
     )
@@ -171,13 +172,13 @@ def test_every_link_resolves_and_no_page_has_inline_code_or_server_paths(month: 
 def test_a_month_with_too_many_releases_shows_no_totals_or_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coordinator.dashboard.queries.MAX_RELEASES", 3)
     with showing(busy_month()) as pages:
-        releases, audit = pages.get("/releases").text, pages.get("/audit").text
-    assert ("too many" in releases, " completed" in releases) == (True, False)
-    assert ("too many" in audit, "coordinator reports" in audit, "None found" in audit) == (
-        True,
-        False,
-        False,
-    )
+        releases = pages.get("/releases").text
+        audit = pages.get("/audit").text
+    assert "too many" in releases
+    assert " completed" not in releases
+    assert "too many" in audit
+    assert "coordinator reports" not in audit
+    assert "None found" not in audit
 
 
 @pytest.mark.slow
@@ -197,7 +198,8 @@ def test_labels_keep_their_capitals_and_a_fast_approval_does_not_take_no_time() 
     org.release()
     org.approve(org.submit_request(action="break-glass", version="1.1"))
     with showing(org) as pages:
-        people, releases = pages.get("/people").text, pages.get("/releases").text
+        people = pages.get("/people").text
+        releases = pages.get("/releases").text
     assert "Status URL" in people
     assert "under 1 min for 1 regular release" in releases
     assert "2 of 2 the end of the veto window 10 min" in releases
@@ -209,10 +211,12 @@ def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() ->
     org.approve(regular, "alice")
     org.approve(emergency, "alice")
     with showing(org) as pages:
-        releases, release = pages.get("/releases").text, pages.get("/releases/widget/1.0").text
+        releases = pages.get("/releases").text
+        release = pages.get("/releases/widget/1.0").text
         assert "1 item is waiting" in releases
         assert "widget 1.0 Break-glass No signed findings a 1 of 2 carol or dan Due now" in releases
-        assert (release.count("quorumseal approve widget@1.0"), "--request" in release) == (1, False)
+        assert release.count("quorumseal approve widget@1.0") == 1
+        assert "--request" not in release
         assert "on a phone" not in release
         org.approve(emergency, "carol")
         org.wait(10 * MINUTE)
@@ -229,4 +233,5 @@ def test_a_regular_request_is_not_labeled_as_break_glass_because_of_an_unrelated
     org.submit_request("alice", "break-glass", artifacts=(subject(content=b"other"),))
     with showing(org) as pages:
         text = pages.get("/releases").text
-    assert (text.count("widget 1.0 Break-glass"), text.count("widget 1.0 Waiting")) == (1, 1)
+    assert text.count("widget 1.0 Break-glass") == 1
+    assert text.count("widget 1.0 Waiting") == 1

@@ -95,12 +95,12 @@ def test_only_read_methods_are_allowed_and_every_response_has_the_security_heade
     month: DashboardHarness, method: str, path: str, status: int
 ) -> None:
     answer = month.get(path, method)
-    assert (answer.status, "<script>" in answer.html, answer.headers["Server"]) == (status, False, None)
+    assert answer.status == status
+    assert "<script>" not in answer.html
+    assert answer.headers["Server"] is None
     assert {name: answer.headers[name] for name in HEADERS} == HEADERS
-    assert (answer.headers["Cache-Control"], answer.headers["X-Content-Type-Options"]) == (
-        "no-store",
-        "nosniff",
-    )
+    assert answer.headers["Cache-Control"] == "no-store"
+    assert answer.headers["X-Content-Type-Options"] == "nosniff"
     policy = answer.headers["Content-Security-Policy"].split("; ")
     assert {"default-src 'none'", "script-src 'self'", "frame-ancestors 'none'"} <= set(policy)
 
@@ -119,7 +119,9 @@ def test_an_internal_error_is_logged_and_its_details_are_not_shown(
 
     monkeypatch.setattr(FakeContext, "log", fail)
     answer = month.get("/releases")
-    assert (answer.status, "secret" in answer.html, "Traceback" in caplog.text) == (500, False, True)
+    assert answer.status == 500
+    assert "secret" not in answer.html
+    assert "Traceback" in caplog.text
 
 
 def test_rendering_reports_busy_after_a_timeout_or_when_its_queue_is_full(
@@ -129,7 +131,8 @@ def test_rendering_reports_busy_after_a_timeout_or_when_its_queue_is_full(
         monkeypatch.setattr(f"coordinator.dashboard.render_pool.{name}", value)
 
     async def ask() -> list[str]:
-        ends, codes = threading.Event(), []
+        ends = threading.Event()
+        codes = []
         with closing(RenderPool()) as threads:
             for work in (ends.wait, lambda: pytest.fail("it had no room")):
                 with pytest.raises(QuorumsealError) as raised:
@@ -177,7 +180,9 @@ def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(cost:
 def test_every_thread_that_a_flood_reaches_is_budgeted_and_pages_share_one_connection(
     month: DashboardHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    budgeted, readers, log = set[threading.Thread](), set[threading.Thread](), FakeContext.log
+    budgeted = set[threading.Thread]()
+    readers = set[threading.Thread]()
+    log = FakeContext.log
 
     def read_log(host: FakeContext) -> Any:
         readers.add(threading.current_thread())

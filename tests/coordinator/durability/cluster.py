@@ -31,7 +31,9 @@ class CoordinatorCluster:
     """One server for SQLite, or two for PostgreSQL. No coordinator runs until ``start`` is called."""
 
     def __init__(self, team: ProcessOrg, database: str, stack: ExitStack) -> None:
-        self.team, self.database, self._stack = team, database, stack
+        self.team = team
+        self.database = database
+        self._stack = stack
         machines = ["one"] if database.startswith("sqlite") else ["one", "two"]
         self.addresses = {machine: self._reserve_address() for machine in machines}
         self.processes: dict[str, subprocess.Popen[str]] = {}
@@ -75,7 +77,8 @@ class CoordinatorCluster:
         return eventually(lambda: next(filter(serves, self.addresses), None))
 
     def draft(self, version: str, duration: timedelta = DAY) -> Request:
-        notes, artifacts = RequestNotes(deadline=now() + duration), (subject(content=version.encode()),)
+        notes = RequestNotes(deadline=now() + duration)
+        artifacts = (subject(content=version.encode()),)
         policy = self.org.state.policy
         return request("rita", policy, now(), version=version, notes=notes.to_json(), artifacts=artifacts)
 

@@ -72,7 +72,8 @@ def wait_until_it_serves(writer: Writer) -> None:
 @contextmanager
 def cut_off(writer: Writer) -> Iterator[None]:
     """Keep a coordinator away from the database, by pausing its thread at the next tick."""
-    is_paused, may_continue = Event(), Event()
+    is_paused = Event()
+    may_continue = Event()
 
     def pause() -> None:
         is_paused.set()
@@ -153,7 +154,8 @@ def test_a_coordinator_that_starts_after_a_point_in_time_recovery_waits_despite_
     cluster: Cluster, replicated: DatabaseOrg
 ) -> None:
     cluster.replicate_synchronously()
-    backup, mark = cluster.take_base_backup(), replicated.mark.read_bytes()
+    backup = cluster.take_base_backup()
+    mark = replicated.mark.read_bytes()
     replicated.release()
     replicated.stop()
     cluster.recover_to(backup)
@@ -172,7 +174,8 @@ def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
     with monkeypatch.context() as patch:
         patch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1)
         writer = replicated.start()
-        assert (writer.is_serving, writer.head) == (False, None)
+        assert writer.is_serving is False
+        assert writer.head is None
     cluster.add_replica()
     wait_until_it_serves(writer)
 
@@ -223,7 +226,8 @@ def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
     """As after a DNS change, existing connections reach the old primary and new ones reach the new one."""
     cluster.replicate_synchronously()
     replicated.release()
-    port, connect = cluster.promote_copy(), psycopg.connect
+    port = cluster.promote_copy()
+    connect = psycopg.connect
     advisory_locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
     assert cluster.query(advisory_locks) != "0"
 
@@ -243,7 +247,8 @@ def test_a_standby_does_not_take_over_on_a_former_primary(
     cluster.replicate_synchronously()
     replicated.release()
     standby = replicated.start(has_mark=False)
-    port, connect = cluster.promote_copy(), psycopg.connect
+    port = cluster.promote_copy()
+    connect = psycopg.connect
     monkeypatch.setattr(
         psycopg, "connect", lambda *args, **options: connect(*args, **options | {"port": port})
     )
@@ -260,7 +265,8 @@ def test_a_writer_needs_no_new_connection_to_keep_serving(
 ) -> None:
     """This simulates a DNS outage. Waiting for a new connection would let the writer lock expire."""
     replicated.release()
-    is_connecting, is_over = Event(), Event()
+    is_connecting = Event()
+    is_over = Event()
 
     def connect(*_: object, **__: object) -> None:
         is_connecting.set()
@@ -324,7 +330,8 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
 ) -> None:
     """The writer was cut off before the release, and is the first to reach the recovered database."""
     cluster.replicate_synchronously()
-    informed, uninformed = replicated.writer, replicated.start(has_mark=False)
+    informed = replicated.writer
+    uninformed = replicated.start(has_mark=False)
     backup = cluster.take_base_backup()
     with ExitStack() as informed_is_cut_off:
         with cut_off(uninformed):

@@ -36,7 +36,9 @@ class Load:
 
     def __init__(self, site: CoordinatorCluster) -> None:
         self.acknowledged: list[bytes] = []
-        self._site, self._versions, self._over = site, itertools.count(2), threading.Event()
+        self._site = site
+        self._versions = itertools.count(2)
+        self._over = threading.Event()
         self._threads: list[Future[None]] = []
 
     @contextmanager
@@ -117,7 +119,8 @@ def test_kills_freezes_and_restarts_never_lose_or_duplicate_an_acknowledged_stat
     site: CoordinatorCluster, count: Callable[..., int]
 ) -> None:
     site.start()
-    load, kinds = Load(site), [kill, freeze, *[end_sessions] * (len(site.processes) > 1), stop]
+    load = Load(site)
+    kinds = [kill, freeze, *[end_sessions] * (len(site.processes) > 1), stop]
     mishaps = random.sample([*itertools.islice(itertools.cycle(kinds), many := count(3, deep=50))], many)
     with load.running():
         for mishap in mishaps:

@@ -121,7 +121,8 @@ def faulty_storage(put_status: int, body: bytes) -> Iterator[BucketSettings]:
 def test_a_file_is_stored_in_the_bucket_until_its_request_ends(
     org: GrpcOrg, private: BucketSettings, content: bytes
 ) -> None:
-    bucket, asked = Bucket(private), request_files(org, content)
+    bucket = Bucket(private)
+    asked = request_files(org, content)
     bucket.put("sha256/not-ours", b"x")
     assert upload(org, asked, content) is download(org, content) is None
     assert bucket.list("sha256")[f"sha256/{sha256(content).hexdigest()}"] == len(content)
@@ -143,11 +144,9 @@ def test_wrong_bytes_are_refused_and_an_upload_repairs_them(org: GrpcOrg, privat
 def test_vetoes_and_revocations_work_while_the_storage_hangs(
     s3: ObjectStorage, org: GrpcOrg, public: BucketSettings, tmp_path: Path
 ) -> None:
-    released, asked, bucket = (
-        org.approve(request_files(org, b"old")),
-        request_files(org, b"new", version="2.0"),
-        PublishBucket(public),
-    )
+    released = org.approve(request_files(org, b"old"))
+    asked = request_files(org, b"new", version="2.0")
+    bucket = PublishBucket(public)
     org.witness()
     with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as bundle_writer:
         bundle_writer.start()
@@ -227,7 +226,8 @@ def test_health_and_doctor_agree_about_a_faulty_artifact_bucket(status: int, cod
                 503,
             ]
             shown = " ".join(run_operator_command("doctor").text.split())
-            assert (shown.count("Uploads fail"), cause in shown) == (1, True)
+            assert shown.count("Uploads fail") == 1
+            assert cause in shown
 
 
 def test_a_refused_upload_warns_until_one_succeeds_although_the_probe_passes(
@@ -239,14 +239,17 @@ def test_a_refused_upload_warns_until_one_succeeds_although_the_probe_passes(
         assert upload(org, asked, b"large") == "storage.failed"
     org.artifacts.probe()
     assert "It is full" in str(org.artifacts.warnings["upload"])
-    assert (upload(org, asked, b"large"), org.artifacts.warnings) == (None, {})
+    assert upload(org, asked, b"large") is None
+    assert org.artifacts.warnings == {}
     assert Bucket(private).list("probe") == {}
 
 
 def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_withdrawal(
     s3: ObjectStorage, org: GrpcOrg, public: BucketSettings, tmp_path: Path
 ) -> None:
-    released, bucket, name = org.approve(request_files(org, b"old")), Bucket(public), "widget@1.0.signatures"
+    released = org.approve(request_files(org, b"old"))
+    bucket = Bucket(public)
+    name = "widget@1.0.signatures"
     org.witness()
     with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as bundle_writer:
         bundle_writer.start()
@@ -337,7 +340,8 @@ def test_a_missing_library_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_replaced_bundle_is_kept_and_withdrawn_signatures_are_deleted(public: BucketSettings) -> None:
-    bucket, release = PublishBucket(public), "widget@1.0+a~b"
+    bucket = PublishBucket(public)
+    release = "widget@1.0+a~b"
     for data in (b"old", b"new"):
         bucket.add("bundle", data)
     assert bucket.has("bundle", b"new")
@@ -360,8 +364,11 @@ def test_the_standby_completes_a_release_when_the_coordinator_is_killed_during_a
                 f'artifacts = "{private.location}"\npublished = "{public.location}"\n'
             )
     site.start()
-    small, large, link = b"small", os.urandom(3 * CHUNK_BYTES), site.link("rita", patience=60)
-    files, notes = (subject("a", small), subject("b", large)), RequestNotes(deadline=now() + DAY).to_json()
+    small = b"small"
+    large = os.urandom(3 * CHUNK_BYTES)
+    link = site.link("rita", patience=60)
+    files = (subject("a", small), subject("b", large))
+    notes = RequestNotes(deadline=now() + DAY).to_json()
     asked = request("rita", site.org.state.policy, now(), version="2.0", notes=notes, artifacts=files)
     eventually(lambda: is_acknowledged(link, sign(asked, "rita")))
     active = site.processes[site.find_writer()]
@@ -384,7 +391,8 @@ def test_the_standby_completes_a_release_when_the_coordinator_is_killed_during_a
         note = cosign(agent.sync().checkpoint, secret("alice/witness"), "acme/alice", at=now())
     link = site.link("alice")
     link.cosign(link.read_log(None, 0).checkpoint + note.encode())
-    published, bucket = link.get_published(asked.digest), PublishBucket(public)
+    published = link.get_published(asked.digest)
+    bucket = PublishBucket(public)
     eventually(lambda: bucket.has("widget@2.0.quorumseal.json", published.bundle))
     eventually(lambda: bucket.has("status.json", link.get_published(None).status))
     place = f"s3://{public.location}/widget@2.0.quorumseal.json"

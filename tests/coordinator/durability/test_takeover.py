@@ -24,9 +24,11 @@ def test_a_standby_continues_an_open_request_after_the_writer_fails(
     site: CoordinatorCluster, fate: str
 ) -> None:
     site.start()
-    transport, asked = site.link("alice"), site.draft("2.0")
+    transport = site.link("alice")
+    asked = site.draft("2.0")
     eventually(lambda: is_acknowledged(transport, sign(asked, "rita")))
-    writer, approved = site.processes[site.find_writer()], approval("alice", asked, now(), ROLES, "")
+    writer = site.processes[site.find_writer()]
+    approved = approval("alice", asked, now(), ROLES, "")
 
     began = time.monotonic()
     writer.send_signal(FATES[fate])

@@ -36,7 +36,8 @@ def test_a_wrong_or_jumping_clock_stops_writes_and_causes_no_request_timeout(
 ) -> None:
     set_clock(site.team, timedelta(0))
     asked = site.draft("2.0", duration=2 * HOUR)
-    transport, approved = site.link("alice", "one", patience=0), approval("alice", asked, now(), ROLES, "")
+    transport = site.link("alice", "one", patience=0)
+    approved = approval("alice", asked, now(), ROLES, "")
     site.start("one")
     eventually(lambda: code_of(lambda: transport.submit(sign(asked, "rita"), ())) is None)
     size = stored_size(site)

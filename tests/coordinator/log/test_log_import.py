@@ -95,7 +95,8 @@ def test_an_invalid_transfer_file_is_refused_and_nothing_is_imported(
     with refuses(code):
         import_log(empty, [TEXT, *change(*pages)], at=source.now)
     with empty.reading() as transaction:
-        assert (transaction.size, transaction.attachments([TEXT.digest])) == (0, {})
+        assert transaction.size == 0
+        assert transaction.attachments([TEXT.digest]) == {}
 
 
 def test_another_organizations_log_is_refused(

@@ -8,7 +8,8 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from tests.harness.database_org import DatabaseOrg
 from tests.harness.in_memory_org import witnessed_log
 
-FIRST, SECOND = "log.acme.example/1", "log.acme.example/2"
+FIRST = "log.acme.example/1"
+SECOND = "log.acme.example/2"
 
 
 def test_cached_pages_of_recent_entries_match_the_pages_from_the_database(db_org: DatabaseOrg) -> None:
@@ -46,10 +47,15 @@ def test_pages_are_bounded_and_only_the_last_of_each_log_has_its_checkpoint(
 def test_reading_past_the_end_returns_the_next_log_or_the_latest_checkpoint(db_org: DatabaseOrg) -> None:
     db_org.change(log=witnessed_log(origin=SECOND))
     following = db_org.writer.reader.read_page(FIRST, 99)
-    assert (following.origin, following.start, len(following.entries)) == (SECOND, 0, 2)
+    assert following.origin == SECOND
+    assert following.start == 0
+    assert len(following.entries) == 2
     for origin in (SECOND, "log.acme.example/3"):
         end = db_org.writer.reader.read_page(origin, 99)
-        assert (end.origin, end.start, end.entries, end.checkpoint) == (SECOND, 2, (), db_org.checkpoint())
+        assert end.origin == SECOND
+        assert end.start == 2
+        assert end.entries == ()
+        assert end.checkpoint == db_org.checkpoint()
 
 
 def test_a_page_that_is_not_the_last_gives_the_size_of_the_history(
@@ -59,4 +65,5 @@ def test_a_page_that_is_not_the_last_gives_the_size_of_the_history(
     db_org.release()
     first, *_, last = db_org.pages()
     size = sum(len(stored.entry.data) for stored in db_org.store.entries)
-    assert (first.history_bytes, last.history_bytes) == (size, None)
+    assert first.history_bytes == size
+    assert last.history_bytes is None

@@ -142,7 +142,8 @@ def test_an_older_database_is_backed_up_unchanged_and_upgraded_on_restore(older:
     assert read_version(older, "acme") == OLD_VERSION
     rebuild_database(restored := str(tmp_path / "restored.db"), "acme", [tmp_path / "backup"], at=START + DAY)
     assert head is not None
-    assert (head_of(restored), (tmp_path / "backup").read_bytes()) == (head, kept)
+    assert head_of(restored) == head
+    assert (tmp_path / "backup").read_bytes() == kept
 
 
 def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older: str, tmp_path: Path) -> None:
@@ -153,7 +154,8 @@ def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older:
     execute(older, "DELETE FROM labels")
     with refuses("coordinator.needs_restore incomplete"):
         upgrade_database(older, "acme", tmp_path)
-    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (OLD_VERSION, [])
+    assert read_version(older, "acme") == OLD_VERSION
+    assert [*tmp_path.glob("*backup*")] == []
 
 
 def test_an_upgrade_keeps_its_lock_during_a_long_backup(
@@ -178,7 +180,8 @@ def test_an_upgrade_is_refused_while_an_older_coordinator_or_standby_is_running(
                 with engines.reading() as connection, refuses("coordinator.running"):
                     connection.execute(select(sign))
                     upgrade_database(older, "acme", tmp_path)
-    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (OLD_VERSION, [])
+    assert read_version(older, "acme") == OLD_VERSION
+    assert [*tmp_path.glob("*backup*")] == []
 
 
 def test_a_running_process_refuses_reads_and_writes_after_a_newer_version_upgrades_the_schema(
@@ -203,7 +206,9 @@ def test_a_database_or_backup_from_an_earlier_release_candidate_is_refused_and_l
     database_url: str, tmp_path: Path, version: int
 ) -> None:
     Storage(database_url, "acme", create=True).close()
-    current, old, file = tmp_path / "current.backup", tmp_path / "old.backup", file_of(database_url)
+    current = tmp_path / "current.backup"
+    old = tmp_path / "old.backup"
+    file = file_of(database_url)
     for backup in (current, old):
         write_backup(database_url, backup, "acme")
     for database in (database_url, str(old)):
@@ -214,7 +219,8 @@ def test_a_database_or_backup_from_an_earlier_release_candidate_is_refused_and_l
     def contents() -> object:
         return old.read_bytes(), file.read_bytes() if file else rows_of(database_url)
 
-    before, refused = contents(), partial(pytest.raises, UserFacingError, match="earlier release candidate")
+    before = contents()
+    refused = partial(pytest.raises, UserFacingError, match="earlier release candidate")
     for database in (database_url, str(old)):
         with refused():
             upgrade_database(database, "acme", tmp_path)

@@ -98,7 +98,8 @@ def test_an_invitation_expires_and_is_forgotten_later(grpc_org: GrpcOrg) -> None
 def test_a_refused_enrollment_leaves_its_invitation_usable(
     grpc_org: GrpcOrg, changes: dict[str, Any], code: str
 ) -> None:
-    invitation, transport = grpc_org.invite("erin"), grpc_org.link("dan")
+    invitation = grpc_org.invite("erin")
+    transport = grpc_org.link("dan")
     transport.enroll(enrollment_of("dan/2", secret("dan")))
     assert error_of(transport.enroll, enrollment_of("erin", invitation.key, **changes)).code == code
     transport.enroll(enrollment_of("erin", invitation.key))
@@ -140,31 +141,37 @@ def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(grpc_o
     transport.enroll(enrollment_of("dan", grpc_org.invite("dan").key))
     assert enrolled(grpc_org) == []
     transport.enroll(enrollment_of("dan", grpc_org.invite("dan").key, agent_key="dan/2/witness"))
-    assert (enrolled(grpc_org), may_call(grpc_org, "dan/2")) == ([("dan", key("dan"))], True)
+    assert enrolled(grpc_org) == [("dan", key("dan"))]
+    assert may_call(grpc_org, "dan/2") is True
 
 
 @pytest.mark.slow
 def test_a_removed_signer_cannot_regain_access_by_replaying_their_enrollment(grpc_org: GrpcOrg) -> None:
-    transport, invitation = grpc_org.link("dan"), grpc_org.invite("erin")
+    transport = grpc_org.link("dan")
+    invitation = grpc_org.invite("erin")
     transport.enroll(enrollment_of("erin", invitation.key))
     transport.put_proposal(grpc_org.propose(expires=now() + DAY))
-    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([("erin", key("erin"))], True)
+    assert enrolled(grpc_org) == [("erin", key("erin"))]
+    assert may_call(grpc_org, "erin") is True
 
     settings = replace(SETTINGS, agents=(*SETTINGS.agents, AgentKey(name="erin", key=key("erin/witness"))))
     transport.put_proposal(
         grpc_org.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=settings.to_json())
     )
-    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], True)
+    assert enrolled(grpc_org) == []
+    assert may_call(grpc_org, "erin") is True
 
     transport.put_proposal(grpc_org.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
     transport.enroll(enrollment_of("erin", invitation.key))
-    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], False)
+    assert enrolled(grpc_org) == []
+    assert may_call(grpc_org, "erin") is False
 
 
 @pytest.mark.slow
 def test_withdrawing_an_invitation_also_refuses_the_invitees_waiting_rpc(grpc_org: GrpcOrg) -> None:
     grpc_org.link("dan").enroll(enrollment_of("erin", grpc_org.invite("erin").key))
-    erin, origin = grpc_org.link("erin"), grpc_org.state.policy.log.origin
+    erin = grpc_org.link("erin")
+    origin = grpc_org.state.policy.log.origin
     with ThreadPoolExecutor() as pool:
         page = pool.submit(erin.read_log, origin, grpc_org.state.size, wait_seconds=60)
         eventually(lambda: grpc_org.api.calls_in_progress)
@@ -257,7 +264,8 @@ def test_a_new_invitation_replaces_only_the_same_administrators_invitation(grpc_
     invite_as(grpc_org, "bob", "erin/2/invitation")  # A retry must not discard the enrollment.
     invite_as(grpc_org, "alice", "erin/3/invitation")
     assert enrolled(grpc_org) == [("erin", key("erin/2"))]
-    assert (may_call(grpc_org, "erin/1"), may_call(grpc_org, "erin/2")) == (False, True)
+    assert may_call(grpc_org, "erin/1") is False
+    assert may_call(grpc_org, "erin/2") is True
 
 
 def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_blocked(
@@ -265,11 +273,13 @@ def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_b
 ) -> None:
     for name in "erin", "frank":
         invite_as(grpc_org, "carol", f"{name}/invitation")
-    used, unused = invitation_of("erin/invitation").key, invitation_of("frank/invitation").key
+    used = invitation_of("erin/invitation").key
+    unused = invitation_of("frank/invitation").key
     grpc_org.link(used).enroll(enrollment_of("erin", used))
     grpc_org.block("carol", "alice bob")
     assert error_of(grpc_org.link(unused).enroll, enrollment_of("frank", unused)).code == "invitation.expired"
-    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], False)
+    assert enrolled(grpc_org) == []
+    assert may_call(grpc_org, "erin") is False
 
 
 def test_an_invitation_ends_when_its_creator_stops_being_an_administrator(grpc_org: GrpcOrg) -> None:

@@ -27,20 +27,24 @@ def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(grpc_org: GrpcOrg
 
 
 def test_an_invitation_for_a_computer_does_not_enroll_a_passkey(grpc_org: GrpcOrg) -> None:
-    invitation, transport = grpc_org.invite("erin"), grpc_org.link("rita")
+    invitation = grpc_org.invite("erin")
+    transport = grpc_org.link("rita")
     enrollment = enrollment_of("erin/phone", invitation.key, agent_key=None)
     assert error_of(transport.enroll, enrollment).code_and_cause == "enrollment.keys"
-    assert (transport.get_pending().enrollments, transport.get_pending().invited) == ((), ("erin",))
+    assert transport.get_pending().enrollments == ()
+    assert transport.get_pending().invited == ("erin",)
 
 
 def test_an_expired_proposal_is_not_kept(grpc_org: GrpcOrg) -> None:
-    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() - MINUTE)
+    transport = grpc_org.link("dan")
+    proposal = grpc_org.propose("alice", expires=now() - MINUTE)
     assert error_of(transport.put_proposal, proposal).code_and_cause == "proposal.stale expired"
     assert transport.get_pending().proposals == ()
 
 
 def test_an_oversized_proposal_is_not_kept(grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch) -> None:
-    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice")
+    transport = grpc_org.link("dan")
+    proposal = grpc_org.propose("alice")
     # Only tens of thousands of inherited outcomes would reach the real limit.
     limit = len(proposal.policy_payload)
     monkeypatch.setattr("coordinator.membership.membership.MAX_NEW_PROPOSAL_BYTES", limit)
@@ -51,7 +55,8 @@ def test_an_oversized_proposal_is_not_kept(grpc_org: GrpcOrg, monkeypatch: pytes
 @pytest.mark.slow
 def test_a_proposal_whose_log_key_is_missing_does_not_hold_up_the_next_proposal() -> None:
     org = InMemoryOrg()
-    unusable, usable = org.propose(log=witnessed_log(by="log/lost")), org.propose()
+    unusable = org.propose(log=witnessed_log(by="log/lost"))
+    usable = org.propose()
     with org.step() as state_machine:
         adopt_first_valid(state_machine, [unusable, usable], LogKeys(lambda: [secret("log")]))
     assert org.state.policy.digest == usable.policy.digest

@@ -43,7 +43,8 @@ def test_the_first_policy_is_drafted_once_all_have_enrolled_and_adopted_once_all
         with grpc_org.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
             store_bootstrap_config(transaction, policy_file, origin="acme/1", log_key=key("log"))
-        invitations, transport = {name: grpc_org.invite(name) for name in roles}, grpc_org.link("alice")
+        invitations = {name: grpc_org.invite(name) for name in roles}
+        transport = grpc_org.link("alice")
         for name, invitation in invitations.items():
             assert name == "alice" or kept(transport) == []
             grpc_org.link(invitation.key).enroll(enrollment_of(name, invitation.key))
@@ -63,24 +64,29 @@ def test_the_first_policy_is_drafted_once_all_have_enrolled_and_adopted_once_all
             transport.put_proposal(sign_proposal(draft, secret(label), None))
         assert grpc_org.state.policy.lineage == (draft.policy.digest,)
         pending = grpc_org.link("carol/2").get_pending()
-        assert (pending.proposals, pending.enrollments, pending.invited) == ((), (), ())
+        assert pending.proposals == ()
+        assert pending.enrollments == ()
+        assert pending.invited == ()
 
 
 def test_proposal_signatures_accumulate_and_adoption_discards_competing_proposals(grpc_org: GrpcOrg) -> None:
-    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() + DAY)
+    transport = grpc_org.link("dan")
+    proposal = grpc_org.propose("alice", expires=now() + DAY)
     transport.put_proposal(proposal)
     transport.put_proposal(grpc_org.propose("carol", expires=now() + 2 * DAY))
     assert awaited_signers(transport.get_pending().proposals[0], grpc_org.state) == ("bob", "carol")
     transport.put_proposal(
         sign_proposal(replace(proposal, policy_signatures=()), secret("bob"), grpc_org.state)
     )
-    assert (grpc_org.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
+    assert grpc_org.state.policy.digest == proposal.policy.digest
+    assert kept(transport) == []
 
 
 def test_resubmitting_a_policy_with_a_different_root_does_not_alter_the_stored_proposal(
     grpc_org: GrpcOrg,
 ) -> None:
-    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() + DAY)
+    transport = grpc_org.link("dan")
+    proposal = grpc_org.propose("alice", expires=now() + DAY)
     transport.put_proposal(proposal)
     transport.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
     assert transport.get_pending().proposals == (proposal,)
@@ -89,7 +95,8 @@ def test_resubmitting_a_policy_with_a_different_root_does_not_alter_the_stored_p
 def test_a_proposal_needs_a_current_administrators_signature_and_an_available_log_key(
     grpc_org: GrpcOrg,
 ) -> None:
-    transport, state = grpc_org.link("dan"), grpc_org.state
+    transport = grpc_org.link("dan")
+    state = grpc_org.state
     own_root = replace(
         ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
     )
@@ -103,7 +110,8 @@ def test_a_proposal_needs_a_current_administrators_signature_and_an_available_lo
 
 @pytest.mark.slow
 def test_a_flood_of_proposals_displaces_only_its_senders_own(grpc_org: GrpcOrg) -> None:
-    alices, bob = grpc_org.propose("alice"), grpc_org.link("bob")
+    alices = grpc_org.propose("alice")
+    bob = grpc_org.link("bob")
     grpc_org.link("alice").put_proposal(alices)
     flood = [grpc_org.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
     for flooding_proposal in flood:
@@ -116,7 +124,8 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(grpc_org: GrpcOrg) 
 def test_a_proposal_survives_a_block_of_its_only_signer_and_is_removed_when_it_expires(
     grpc_org: GrpcOrg,
 ) -> None:
-    transport, proposal = grpc_org.link("dan"), grpc_org.propose("carol")
+    transport = grpc_org.link("dan")
+    proposal = grpc_org.propose("carol")
     transport.put_proposal(proposal)
     grpc_org.block("carol", "alice bob")
     for age, expected in (DAY, [proposal.policy.digest]), (PROPOSAL_LIFETIME, []):
@@ -129,15 +138,19 @@ def test_a_proposal_survives_a_block_of_its_only_signer_and_is_removed_when_it_e
 
 @pytest.mark.slow
 def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(grpc_org: GrpcOrg) -> None:
-    transport, _, proposal = grpc_org.link("dan"), grpc_org.submit_request(), grpc_org.propose()
+    transport = grpc_org.link("dan")
+    _ = grpc_org.submit_request()
+    proposal = grpc_org.propose()
     grpc_org.api._membership.close()  # The call itself must adopt the policy, without the background thread.
     transport.put_proposal(proposal)
-    assert (grpc_org.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
+    assert grpc_org.state.policy.digest == proposal.policy.digest
+    assert kept(transport) == []
 
 
 @pytest.mark.slow
 def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(grpc_org: GrpcOrg) -> None:
-    transport, draft = grpc_org.link("dan"), grpc_org.propose("", log=witnessed_log(by="log/2"))
+    transport = grpc_org.link("dan")
+    draft = grpc_org.propose("", log=witnessed_log(by="log/2"))
     with grpc_org.storage.writing() as transaction:
         put_drafted(transaction, grpc_org.propose(""), at=now())
         put_drafted(transaction, draft, at=now())
@@ -150,7 +163,8 @@ def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(
 
 @pytest.mark.slow
 def test_the_first_sender_cannot_evict_a_proposal_that_a_colleague_has_also_signed(grpc_org: GrpcOrg) -> None:
-    alice, state = grpc_org.link("alice"), grpc_org.state
+    alice = grpc_org.link("alice")
+    state = grpc_org.state
     root = replace(ROOT, previous=state.root.digest, signers=ROOT.signers[1:])
     foreseen = proposal_of(grpc_org.propose("").policy, root, "alice", state)
     alice.put_proposal(foreseen)
@@ -171,13 +185,12 @@ def test_a_proposals_size_is_checked_before_its_signatures(grpc_org: GrpcOrg) ->
 def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_adopted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    roles, known = {"alice": {"engineering"}, "bob": {"security"}}, list[bool]()
+    roles = {"alice": {"engineering"}, "bob": {"security"}}
+    known = list[bool]()
     with GrpcOrg(str(tmp_path / "database"), founded=False) as grpc_org:
-        membership, follow, transport = (
-            grpc_org.api._membership,
-            grpc_org.writer.reader.follow,
-            grpc_org.link("alice"),
-        )
+        membership = grpc_org.api._membership
+        follow = grpc_org.writer.reader.follow
+        transport = grpc_org.link("alice")
 
         def call_then_follow(head: LogHead | None, added: Sequence[bytes]) -> None:
             membership.refresh()
@@ -204,15 +217,14 @@ def test_a_proposal_that_waits_is_not_verified_again(
     grpc_org.link("dan").put_proposal(grpc_org.propose("alice"))
     grpc_org.block("carol", "alice bob")
     with grpc_org.storage.writing() as transaction, monkeypatch.context() as patch:
-        members, costly = MemberDirectory(load_membership(transaction), grpc_org.state), list[object]()
+        members = MemberDirectory(load_membership(transaction), grpc_org.state)
+        costly = list[object]()
         for name in "check_valid_successor", "merge_proposals", "awaited_signers":
             patch.setattr(f"coordinator.membership.membership.{name}", lambda *given: costly.append(given))
         maintain_proposals(transaction, members, at=now())
-        assert (complete_proposals(members), costly, len(load_membership(transaction).proposals)) == (
-            [],
-            [],
-            1,
-        )
+        assert complete_proposals(members) == []
+        assert costly == []
+        assert len(load_membership(transaction).proposals) == 1
 
 
 @pytest.mark.parametrize("is_stale", [False, True])
@@ -222,7 +234,8 @@ def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_sta
     """A proposal for a new log is checked again after every write, also by an older standby."""
     notes = {**(grpc_org.state.policy.notes or {}), "future_setting": True}
     proposal = grpc_org.propose("alice", notes=notes, log=witnessed_log(origin="log.acme.example/2"))
-    digest, at = proposal.policy.digest, now() + is_stale * (PROPOSAL_LIFETIME + DAY)
+    digest = proposal.policy.digest
+    at = now() + is_stale * (PROPOSAL_LIFETIME + DAY)
     with grpc_org.storage.writing() as transaction:
         put(transaction, digest, StoredProposal(proposal=proposal, at=now(), accounts=("alice",)))
         maintain_proposals(transaction, MemberDirectory(load_membership(transaction), grpc_org.state), at=at)
@@ -239,7 +252,8 @@ def release_outcome(grpc_org: GrpcOrg) -> Outcome:
 
 def test_a_caller_has_only_one_proposal_that_inherits_outcomes(grpc_org: GrpcOrg) -> None:
     inherited = (release_outcome(grpc_org),)
-    ordinary, alice = grpc_org.propose("alice", expires=now() + 9 * DAY), grpc_org.link("alice")
+    ordinary = grpc_org.propose("alice", expires=now() + 9 * DAY)
+    alice = grpc_org.link("alice")
     alice.put_proposal(ordinary)
     for origin in ("acme/2", "acme/3"):
         proposal = grpc_org.propose("alice", log=witnessed_log(origin=origin), seen=heads_of(inherited)[-1])
@@ -267,7 +281,9 @@ def test_a_new_log_that_inherits_a_full_status_file_passes_through_the_api_and_t
 def test_a_new_log_must_list_the_versions_and_blocks_that_a_restore_discarded(
     grpc_org: GrpcOrg, setting: str, mark: str
 ) -> None:
-    policy, log, alice = grpc_org.state.policy, witnessed_log(origin="acme/2"), grpc_org.link("alice")
+    policy = grpc_org.state.policy
+    log = witnessed_log(origin="acme/2")
+    alice = grpc_org.link("alice")
     with grpc_org.storage.writing() as transaction:
         transaction.kv_put(DISCARDED_KIND, mark, policy.log.origin.encode())
     assert error_of(alice.put_proposal, grpc_org.propose("alice", log=log)).code == "proposal.incomplete"

@@ -32,8 +32,11 @@ class FakeChannel:
     """A fake channel that accepts every message unless it is configured to fail."""
 
     def __init__(self) -> None:
-        self.messages, self.full, self.unknown = list[Message](), set[str](), {"ci"}
-        self.is_down, self.is_personal = False, True
+        self.messages = list[Message]()
+        self.full = set[str]()
+        self.unknown = {"ci"}
+        self.is_down = False
+        self.is_personal = True
 
     def reaches(self, name: str) -> bool:
         return name not in self.unknown
@@ -52,7 +55,9 @@ class Notifier:
     """Runs the real dispatcher on an organization's log, and collects the messages in a fake channel."""
 
     def __init__(self, org: InMemoryOrg, *, is_on: bool = True) -> None:
-        self.org, self.host, self.inbox = org, FakeContext(org), FakeChannel()
+        self.org = org
+        self.host = FakeContext(org)
+        self.inbox = FakeChannel()
         self.restart()
         if is_on:
             self.dispatch()
@@ -91,7 +96,8 @@ class WebReceiver(ThreadingHTTPServer):
 
     def __init__(self, status: int | None) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        self.status, self.is_over = status, threading.Event()
+        self.status = status
+        self.is_over = threading.Event()
         self.got = list[tuple[dict[str, str], bytes]]()
         self.url = f"http://127.0.0.1:{self.server_address[1]}/secret-path"
 
@@ -126,7 +132,8 @@ class MailReceiver:
     def __init__(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port: int = free.getsockname()[1]
-        self.mails, self.answer = list[EmailMessage](), "250 OK"
+        self.mails = list[EmailMessage]()
+        self.answer = "250 OK"
         self.refused: set[str] = set()
 
     async def handle_RCPT(self, _: object, __: object, envelope: Envelope, address: str, ___: object) -> str:  # noqa: N802

@@ -74,7 +74,8 @@ def test_email_over_tls_needs_a_trusted_certificate_and_a_valid_login(
         assert failure_of(channel_of(tmp_path, table, "wrong")) == "the SMTP server returned code 535"
         channel_of(tmp_path, table, "hunter2").send(MESSAGE, at=datetime.now(UTC))
     (mail,) = server.mails
-    assert (mail["To"], mail["Subject"]) == ("alice@acme.example", "Please review widget 1.0")
+    assert mail["To"] == "alice@acme.example"
+    assert mail["Subject"] == "Please review widget 1.0"
     assert mail["Message-ID"] == f"<{MESSAGE.id}@acme.example>"
     assert mail["References"] == f"<{sha256(b'acme widget@1.0').hexdigest()}@acme.example>"
     paragraphs = mail.get_content().strip().split("\r\n\r\n")
@@ -134,8 +135,10 @@ def test_a_webhook_is_a_cloudevent_that_verifies_with_either_configured_secret(t
         with pytest.raises(standardwebhooks.WebhookVerificationError):
             standardwebhooks.Webhook(secret).verify(changed, headers | more)
     event: Any = from_http_event(HTTPMessage(headers=headers, body=body))
-    assert (event.get_id(), event.get_type()) == (MESSAGE.id, "dev.quorumseal.decide.v1")
-    assert (event.get_subject(), event.get_data()["recipient"]) == ("widget@1.0", "alice")
+    assert event.get_id() == MESSAGE.id
+    assert event.get_type() == "dev.quorumseal.decide.v1"
+    assert event.get_subject() == "widget@1.0"
+    assert event.get_data()["recipient"] == "alice"
 
 
 def test_slack_gets_one_message_for_all_recipients_with_escaped_mentions_and_no_buttons(
@@ -152,7 +155,9 @@ def test_slack_gets_one_message_for_all_recipients_with_escaped_mentions_and_no_
     assert [*channel.group(["alice", "bob"])] == [("alice", "bob")]
     assert not channel.is_personal
     own = channel_of(tmp_path, SLACK + 'to = ["bob"]', receiver.url)
-    assert (own.is_personal, own.reaches("bob"), own.reaches("alice")) == (True, True, False)
+    assert own.is_personal is True
+    assert own.reaches("bob") is True
+    assert own.reaches("alice") is False
 
 
 @pytest.mark.parametrize("status", [307, 404, 429, 500, None])
@@ -192,7 +197,8 @@ def test_invalid_channel_settings_are_reported_without_revealing_the_secret(
 
 @pytest.mark.slow
 def test_a_channel_that_hangs_does_not_delay_other_channels(tmp_path: Path, database_url: str) -> None:
-    stop, settings = threading.Event(), tmp_path / "coordinator.toml"
+    stop = threading.Event()
+    settings = tmp_path / "coordinator.toml"
     with GrpcOrg(database_url) as grpc_org, mail_receiver() as mail:
         host = grpc_org.service_context(settings)
         with web_receiver(None) as hanging:

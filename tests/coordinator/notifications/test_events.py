@@ -257,7 +257,8 @@ def test_a_revocation_notice_names_the_status_file_and_the_signatures_to_remove(
     org.release(action="revoke")
     notifier.dispatch()
     said = " ".join(notifier.message("bob").notification.paragraphs)
-    assert ("status.json" in said, "Remove widget@1.0.signatures from" in said) == (True, True)
+    assert "status.json" in said
+    assert "Remove widget@1.0.signatures from" in said
 
 
 def test_a_review_notification_does_not_mention_the_everyone_role() -> None:
@@ -369,7 +370,8 @@ def test_everybody_is_told_when_a_publishers_confirmation_is_overdue() -> None:
     org.change()
     notifier.dispatch()
     ((subject, recipients),) = notifier.dispatch(15 * MINUTE).items()
-    assert (subject.startswith('The publisher "pub" has not confirmed'), recipients) == (True, EVERYBODY)
+    assert subject.startswith('The publisher "pub" has not confirmed')
+    assert recipients == EVERYBODY
 
 
 def test_nobody_is_invited_for_a_role_that_the_requester_fills_a_moment_later() -> None:

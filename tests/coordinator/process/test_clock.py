@@ -8,8 +8,11 @@ import pytest
 from coordinator.process.clock import LogClock
 
 NOW = datetime(2027, 3, 1, 9, tzinfo=UTC)
-MINUTE, HOUR, YEAR = timedelta(minutes=1), timedelta(hours=1), timedelta(days=365)
-SKEW, MOMENT = 5 * MINUTE, timedelta(milliseconds=1)
+MINUTE = timedelta(minutes=1)
+HOUR = timedelta(hours=1)
+YEAR = timedelta(days=365)
+SKEW = 5 * MINUTE
+MOMENT = timedelta(milliseconds=1)
 far_off = pytest.mark.parametrize("off", [HOUR, -HOUR, YEAR, -YEAR])
 
 
@@ -17,7 +20,8 @@ class Time:
     """A fake wall clock and monotonic clock. Assign to ``now`` to simulate setting the system time."""
 
     def __init__(self, now: datetime) -> None:
-        self.now, self.elapsed = now, 0.0
+        self.now = now
+        self.elapsed = 0.0
 
     def pass_by(self, duration: timedelta) -> None:
         self.now += duration

@@ -24,7 +24,9 @@ def record(message: str, error: Exception | None = None, caller: str = "alice") 
 def test_a_log_line_includes_the_time_level_message_and_caller() -> None:
     assert TextFormatter().format(record("refused")) == "1970-01-01T00:00:00.000Z ERROR refused caller=alice"
     line = json.loads(JsonFormatter().format(record("refused", QuorumsealError("key.blocked"))))
-    assert (line["level"], line["caller"], line["code"]) == ("error", "alice", "key.blocked")
+    assert line["level"] == "error"
+    assert line["caller"] == "alice"
+    assert line["code"] == "key.blocked"
 
 
 def test_untrusted_text_cannot_forge_an_application_log_line() -> None:
@@ -46,7 +48,8 @@ def test_with_json_logs_the_coordinator_writes_even_its_start_and_its_failure_as
     team: ProcessOrg,
 ) -> None:
     team.create_organization().stop()
-    directory, log = team.computer(OPERATOR) / DIRECTORY, team.computer(OPERATOR) / "output"
+    directory = team.computer(OPERATOR) / DIRECTORY
+    log = team.computer(OPERATOR) / "output"
     settings = directory / "coordinator.toml"
     settings.write_text(f'log_format = "json"\n{settings.read_text()}')
     with log.open("w") as output:

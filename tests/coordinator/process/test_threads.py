@@ -38,7 +38,8 @@ def test_a_worker_survives_errors_and_closing_interrupts_its_sleep(
     error: Exception, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.process.threads._PAUSE_AFTER_BUG_SECONDS", 0)
-    errors, calls = [error], queue.Queue[None]()
+    errors = [error]
+    calls = queue.Queue[None]()
 
     def work() -> float:
         calls.put(None)

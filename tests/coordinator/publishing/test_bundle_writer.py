@@ -60,7 +60,8 @@ def test_a_release_is_published_once_it_is_witnessed(db_org: DatabaseOrg, tmp_pa
                 bundle_writer.get_published(asked.digest)
             db_org.cosign_checkpoint()
             published = bundle_writer.get_published(asked.digest)
-            assert (published.bundle, published.status) == (db_org.bundle(asked), db_org.status_file())
+            assert published.bundle == db_org.bundle(asked)
+            assert published.status == db_org.status_file()
             assert published.places == (f"{tmp_path}/web/widget@{version}.quorumseal.json",)
             assert Path(published.places[0]).read_bytes() == published.bundle
             assert (tmp_path / "web" / "status.json").read_bytes() == published.status

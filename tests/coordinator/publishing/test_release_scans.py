@@ -31,7 +31,8 @@ from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key
 
 SHARED = subject(content=b"shared")
-PAGE, BACKLOG = 2, 5
+PAGE = 2
+BACKLOG = 5
 
 
 def release_all(org: InMemoryOrg, versions: str, **changes: Any) -> None:
@@ -61,7 +62,8 @@ def start_new_log(org: InMemoryOrg, inherited: tuple[Outcome, ...]) -> None:
 def test_a_revocation_reads_only_its_version_and_the_releases_that_share_its_files(
     monkeypatch: pytest.MonkeyPatch, action: str
 ) -> None:
-    org, reads = InMemoryOrg(), list[object]()
+    org = InMemoryOrg()
+    reads = list[object]()
     for version in "12345":
         org.release(version, **{"artifacts": (SHARED,)} if version in "24" else dict[str, Any]())
     position = org.state.size
@@ -101,7 +103,8 @@ class ExportingHost(FakeContext):
 
     def __init__(self, org: InMemoryOrg) -> None:
         super().__init__(org)
-        self.exported, self.can_sign = set[str](), True
+        self.exported = set[str]()
+        self.can_sign = True
         self.exporter = ReleaseExporter(cast(ServiceContext, self), self._make)
 
     def _make(self, _: CeremonyState) -> dict[str, bytes]:
@@ -136,7 +139,8 @@ def test_a_new_exporter_works_in_pages_and_a_withdrawal_overtakes_its_backlog() 
     org = org_with_findings()
     release_all(org, "12345678")
     host = ExportingHost(org)
-    assert (host.work(), host.work()) == ("78", "5678")
+    assert host.work() == "78"
+    assert host.work() == "5678"
     org.release("8", "revoke")
     assert "8" not in host.work()
     assert host.work(passes=10) == "1234567"

@@ -24,10 +24,8 @@ pytestmark = pytest.mark.slow
 def test_metrics_are_served_only_if_enabled_in_the_settings() -> None:
     size = set_up_with_log().state.size
     with running(settings()) as coordinator:
-        assert (
-            http_get(coordinator.monitored, "/health")[0],
-            http_get(coordinator.monitored, "/metrics")[0],
-        ) == (200, 404)
+        assert http_get(coordinator.monitored, "/health")[0] == 200
+        assert http_get(coordinator.monitored, "/metrics")[0] == 404
     add_setting('metrics = "127.0.0.1:0"')
     with running(settings()) as coordinator:
         scraped = http_get(coordinator.monitored, "/metrics")[1].splitlines()
@@ -42,7 +40,8 @@ def test_an_unwritable_publish_directory_is_reported_in_health_and_metrics() -> 
     with running(settings()) as coordinator:
         (fault,) = eventually(lambda: coordinator.health().faults)
         status, health = http_get(coordinator.monitored, "/health")
-        assert (status, json.loads(health)["faults"][0]["code"]) == (503, fault.code)
+        assert status == 503
+        assert json.loads(health)["faults"][0]["code"] == fault.code
         assert (
             f'quorumseal_fault{{code="{fault.code}"}} 1.0' in http_get(coordinator.monitored, "/metrics")[1]
         )
@@ -70,7 +69,8 @@ def test_startup_fails_cleanly_if_a_port_is_in_use(setting: str) -> None:
 
 
 def test_a_renewed_certificate_is_served_only_once_its_key_is_also_in_place() -> None:
-    before, renewed = set_up().tls_certificate.read_text(), make_self_signed(["a.example"])
+    before = set_up().tls_certificate.read_text()
+    renewed = make_self_signed(["a.example"])
     with running(settings()) as coordinator:
         place = ("127.0.0.1", port_of(coordinator.listening))
         settings().tls_certificate.write_bytes(renewed.certificate)

@@ -101,10 +101,12 @@ def test_a_release_without_a_witness_warns_after_an_hour_until_it_is_cosigned(
     assert measure(monitor, org)[1] == []
     org.release("2.0", witness="")
     gauges, warnings = measure(monitor, org)
-    assert (gauges["oldest_unwitnessed_seconds"] > 3600, warnings) == (True, ["health.no_bundle"])
+    assert gauges["oldest_unwitnessed_seconds"] > 3600
+    assert warnings == ["health.no_bundle"]
     org.cosign_checkpoint()
     gauges, warnings = measure(monitor, org)
-    assert (gauges["oldest_unwitnessed_seconds"], warnings) == (0, [])
+    assert gauges["oldest_unwitnessed_seconds"] == 0
+    assert warnings == []
 
 
 @pytest.mark.parametrize("witness", ["alice", ""])
@@ -116,19 +118,22 @@ def test_a_week_without_a_cosignature_warns(monitor: ProgressMonitor, witness: s
     assert measure(monitor, org)[1] == ["health.no_cosignature"]
     org.cosign_checkpoint()
     gauges, warnings = measure(monitor, org)
-    assert (gauges["cosigned_timestamp_seconds"], warnings) == (org.now.timestamp(), [])
+    assert gauges["cosigned_timestamp_seconds"] == org.now.timestamp()
+    assert warnings == []
 
 
 def test_an_undelivered_release_warns_until_its_receipt_arrives(monitor: ProgressMonitor) -> None:
     org = InMemoryOrg(signers=SIGNERS, notes=notes_with(SITE))
     request = org.release()
     gauges, warnings = measure(monitor, org)
-    assert (gauges["undelivered_releases"], warnings) == (1, [])
+    assert gauges["undelivered_releases"] == 1
+    assert warnings == []
     org.wait(HOUR + MINUTE)
     assert measure(monitor, org)[1] == ["health.undelivered"]
     org.declare(Receipt, "deployer", request=request.digest, target="site", outcome=DeliveryOutcome.DELIVERED)
     gauges, warnings = measure(monitor, org)
-    assert (gauges["undelivered_releases"], warnings) == (0, [])
+    assert gauges["undelivered_releases"] == 0
+    assert warnings == []
 
 
 @pytest.mark.parametrize("outcome", [None, DeliveryOutcome.NOT_WITHDRAWN, DeliveryOutcome.WITHDRAWN])
@@ -167,12 +172,15 @@ def test_a_policy_warns_60_days_before_it_expires(monitor: ProgressMonitor) -> N
 
 @pytest.mark.slow
 def test_a_filling_disk_warns_before_uploads_or_writes_stop(monitor: ProgressMonitor, disk: Mock) -> None:
-    org, disk.free = InMemoryOrg(), 2560 << 20
+    org = InMemoryOrg()
+    disk.free = 2560 << 20
     gauges, warnings = measure(monitor, org)
-    assert (gauges["artifact_room_bytes"], warnings) == (512 << 20, ["health.artifact_room"])
+    assert gauges["artifact_room_bytes"] == 512 << 20
+    assert warnings == ["health.artifact_room"]
     disk.free = 512 << 20
     gauges, warnings = measure(monitor, org)
-    assert (gauges["log_room_bytes"], warnings) == (512 << 20, ["health.artifact_room", "health.log_room"])
+    assert gauges["log_room_bytes"] == 512 << 20
+    assert warnings == ["health.artifact_room", "health.log_room"]
 
 
 @pytest.mark.slow

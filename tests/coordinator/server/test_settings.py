@@ -25,13 +25,13 @@ def test_paths_are_relative_to_the_data_directory_and_service_tables_are_not_par
     for line in ('publish_to = ["a", "/srv/b"]', 'database = "sqlite:///x.db"', 'log_format = "json"'):
         write_setting(line)
     add_setting('[notifications]\nanything = "goes"')
-    read, directory = settings(), DIRECTORY.absolute()
-    assert (read.publish_to, read.database) == ((directory / "a", Path("/srv/b")), str(directory / "x.db"))
-    assert (read.high_water_mark.parent, read.log_format, read.metrics) == (
-        directory,
-        LoggingFormat.JSON,
-        None,
-    )
+    read = settings()
+    directory = DIRECTORY.absolute()
+    assert read.publish_to == (directory / "a", Path("/srv/b"))
+    assert read.database == str(directory / "x.db")
+    assert read.high_water_mark.parent == directory
+    assert read.log_format == LoggingFormat.JSON
+    assert read.metrics is None
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,9 @@ def test_the_artifacts_table_overrides_only_the_settings_that_it_names() -> None
     assert set_up().artifacts.directory == DIRECTORY.absolute() / "artifacts"
     add_setting('[artifacts]\ndirectory = "/srv/files"\nkeep_days = 7')
     artifacts = settings().artifacts
-    assert (artifacts.directory, artifacts.keep_days, artifacts.min_free_mib) == (Path("/srv/files"), 7, 2048)
+    assert artifacts.directory == Path("/srv/files")
+    assert artifacts.keep_days == 7
+    assert artifacts.min_free_mib == 2048
 
 
 @pytest.mark.parametrize(
@@ -99,7 +101,9 @@ def test_each_kind_of_file_moves_to_object_storage_separately() -> None:
     assert not set_up().s3
     add_setting('[s3]\nendpoint = "https://s3.acme.example/"\npublished = "public/acme/"')
     found = settings().s3["published"]
-    assert (found.location, found.endpoint, found.region) == ("public/acme", "https://s3.acme.example", "")
+    assert found.location == "public/acme"
+    assert found.endpoint == "https://s3.acme.example"
+    assert found.region == ""
     assert settings().artifacts.bucket is None
 
 

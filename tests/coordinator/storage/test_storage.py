@@ -44,7 +44,8 @@ def code_of_opening(database: str, organization: str = "acme", *, create: bool =
 
 
 def test_lookups_match_the_in_memory_store_for_written_and_pending_entries(storage: Storage) -> None:
-    model, odd = MemoryStore(), "a label with \0 and \ud800" * 500
+    model = MemoryStore()
+    odd = "a label with \0 and \ud800" * 500
     with storage.writing() as transaction:
         for position in range(8):
             for store in (model, transaction):
@@ -75,7 +76,8 @@ def test_a_failed_attempt_rolls_back_only_its_own_changes(storage: Storage) -> N
         assert transaction.find("all") == [note(0)]
         write(transaction)
     with storage.reading() as transaction:
-        assert (transaction.size, transaction.kv_items("invitation")) == (1, {"alice": b"first"})
+        assert transaction.size == 1
+        assert transaction.kv_items("invitation") == {"alice": b"first"}
         assert transaction.attachments([TEXT.digest]) == {}
 
 

@@ -26,10 +26,8 @@ def ask(version: str, batch: Batch) -> str:
     if state_machine.state is None:
         state_machine.adopt_policy(first_proposal(at=state_machine.at))
     assert state_machine.state is not None
-    notes, artifacts = (
-        RequestNotes(deadline=state_machine.at + DAY).to_json(),
-        (subject(content=version.encode()),),
-    )
+    notes = RequestNotes(deadline=state_machine.at + DAY).to_json()
+    artifacts = (subject(content=version.encode()),)
     asked = request(
         "rita",
         state_machine.state.policy,
@@ -49,7 +47,8 @@ def ask(version: str, batch: Batch) -> str:
 
 
 def main(database: str, directory: str) -> None:
-    clock, storage = LogClock(), Storage(database, "acme", create=True)
+    clock = LogClock()
+    storage = Storage(database, "acme", create=True)
     clock.record_agreement()
     writer = Writer(storage, lambda: [secret("log")], clock=clock, high_water_mark=Path(directory, "mark"))
     writer.start()

@@ -60,7 +60,8 @@ def test_an_outage_lasts_until_the_disk_has_room_again(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An empty commit succeeds even on a full disk, so it must not end the outage."""
-    writer, check_free_space = db_org.writer, Mock(side_effect=DISK_FULL)
+    writer = db_org.writer
+    check_free_space = Mock(side_effect=DISK_FULL)
     with monkeypatch.context() as patch:
         patch.setattr(writer.storage.engines, "check_free_space", check_free_space)
         writer.run(lambda _: writer._record_failure(DISK_FULL)).result(MAX_WAIT_SECONDS)

@@ -48,7 +48,8 @@ def test_a_second_coordinator_on_the_same_sqlite_file_is_refused(db_org: Databas
 
 @on_postgresql
 def test_a_standby_takes_no_work_until_the_writer_has_gone(db_org: DatabaseOrg) -> None:
-    standby, asked = db_org.start(has_mark=False), db_org.submit_request()
+    standby = db_org.start(has_mark=False)
+    asked = db_org.submit_request()
     with refuses("coordinator.standby"):
         standby.run(lambda _: None).result(MAX_WAIT_SECONDS)
     assert [coordinator.writes for coordinator in standby.storage.coordinators()] == [True, False]
@@ -92,7 +93,8 @@ def test_a_standby_takes_over_from_a_frozen_writer_even_without_a_database_timeo
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)  # Its watchdog freezes too.
-    standby, thawed = db_org.start(has_mark=False), threading.Event()
+    standby = db_org.start(has_mark=False)
+    thawed = threading.Event()
 
     def freeze(batch: Batch) -> None:
         batch.transaction.connection.exec_driver_sql("SET LOCAL idle_in_transaction_session_timeout = 0")
@@ -148,7 +150,8 @@ def test_a_standby_whose_clock_is_right_takes_over_from_a_writer_whose_clock_is_
 def test_killing_the_writer_never_loses_or_duplicates_an_acknowledged_statement(
     database_url: str, tmp_path: Path, count: Callable[..., int]
 ) -> None:
-    acknowledged, chance = list[str](), random.Random(1)
+    acknowledged = list[str]()
+    chance = random.Random(1)
     for _ in range(count(3, deep=100)):
         with busy_writer(database_url, tmp_path) as process:
             assert process.stdout is not None

@@ -27,7 +27,8 @@ HOUR = timedelta(hours=1)
 @contextmanager
 def one_batch(db_org: DatabaseOrg) -> Iterator[None]:
     """Keep the writer busy, so that all work submitted inside the block ends up in one batch."""
-    began, go = threading.Event(), threading.Event()
+    began = threading.Event()
+    go = threading.Event()
 
     def linger(_: Batch) -> None:
         began.set()
@@ -57,7 +58,8 @@ def test_acknowledged_statements_survive_a_restart_and_the_request_can_be_comple
 
 
 def test_queued_statements_share_one_transaction_and_duplicates_are_logged_once(db_org: DatabaseOrg) -> None:
-    drafts, heads = [db_org.draft(version=f"1.{number}") for number in range(5)], list[object]()
+    drafts = [db_org.draft(version=f"1.{number}") for number in range(5)]
+    heads = list[object]()
     db_org.writer.watch(heads.append)
     with one_batch(db_org):
         answers = [send(db_org, request) for request in drafts * 2]
@@ -105,7 +107,8 @@ def test_writes_fail_on_a_full_disk_and_resume_once_there_is_space(db_org: Datab
         with db_org.writer.storage.engines.writing() as connection:
             connection.exec_driver_sql(f"PRAGMA max_page_count = {count}")
 
-    large, asked = Attachment.of(bytes(1 << 20), salt=bytes(16)), db_org.draft()
+    large = Attachment.of(bytes(1 << 20), salt=bytes(16))
+    asked = db_org.draft()
     allow_pages(1)
     with refuses("coordinator.cannot_write", "disk is full"):
         send(db_org, asked, lambda batch: batch.transaction.put_attachment(large)).result(MAX_WAIT_SECONDS)
@@ -206,13 +209,15 @@ def test_a_log_whose_key_is_lost_is_read_only_until_a_new_log_starts(db_org: Dat
 
 
 def test_one_batch_may_end_a_log_and_begin_the_next(db_org: DatabaseOrg) -> None:
-    asked, after_request = db_org.draft(), branch_of(db_org)
+    asked = db_org.draft()
+    after_request = branch_of(db_org)
     InMemoryOrg.submit(after_request, sign(asked, "rita"))
     proposal = after_request.propose(log=witnessed_log(origin="log.acme.example/2"))
     with one_batch(db_org):
         last_of_old = send(db_org, asked)
         first_of_new = db_org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal))
-    assert (last_of_old.exception(MAX_WAIT_SECONDS), first_of_new.exception(MAX_WAIT_SECONDS)) == (None, None)
+    assert last_of_old.exception(MAX_WAIT_SECONDS) is None
+    assert first_of_new.exception(MAX_WAIT_SECONDS) is None
     InMemoryOrg.submit(db_org, sign(asked, "rita"))
     last = db_org.checkpoint()
     InMemoryOrg.adopt(db_org, proposal)

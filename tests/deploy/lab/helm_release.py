@@ -39,7 +39,8 @@ class HelmRelease:
     """The release ``acme`` in the namespace ``acme``, as its operator sees it."""
 
     def __init__(self, lab: Lab) -> None:
-        self.lab, self.signers = lab, Signers(lab)
+        self.lab = lab
+        self.signers = Signers(lab)
         self.values = lab.root / "root/acme-values.yaml"
 
     def run(self, script: str, *, exit_code: int = 0) -> str:

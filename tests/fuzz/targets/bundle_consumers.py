@@ -42,7 +42,8 @@ _STATUS: Final = _ORG.status_file().strip()
 
 
 def _verify_image(status: str | None) -> set[object]:
-    trust_context, bundles = load_trust_context("trust", status, offline=True), [Path("bundle").read_bytes()]
+    trust_context = load_trust_context("trust", status, offline=True)
+    bundles = [Path("bundle").read_bytes()]
     registry = Mock(fetch_manifest=lambda _: Mock(digest=digest_of(b"image")))
     with patch.multiple(
         verification, Repository=lambda *_, **__: registry, fetch_attachments=lambda *_: bundles

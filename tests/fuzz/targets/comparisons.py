@@ -21,7 +21,8 @@ _MAX_BYTES: Final = 4000
 
 
 def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
-    (name, wrap), packages = _WRAPPINGS[wrapping], list[Package]()
+    (name, wrap) = _WRAPPINGS[wrapping]
+    packages = list[Package]()
     changes = DiffBuilder(comparer := ReleaseComparer(Versions(), until=math.inf))
     with TemporaryDirectory() as directory:
         for path, files in (f"{directory}/old", old), (f"{directory}/new", new):
@@ -43,7 +44,8 @@ def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
 
 def compare(data: bytes) -> bool:
     """Run one input. The first byte selects the format, followed by the common, old, and new files."""
-    kind, (shared, old, new, *_) = sum(data[:1]) % 3, [*data[1:_MAX_BYTES].split(_OTHER), b"", b""]
+    kind = sum(data[:1]) % 3
+    (shared, old, new, *_) = [*data[1:_MAX_BYTES].split(_OTHER), b"", b""]
     with patch.object(sandboxed_reader, "run_sandboxed", lambda work, **_: work()):
         return _compare_packages(6 + kind, shared + _NEXT + old, shared + _NEXT + new)
 

@@ -112,7 +112,8 @@ class _FuzzedCoordinator:
                     previous_keys=members.listed.get(name),
                 )
                 put(transaction, invited.key.id, invited)
-        self._database, self._first = sqlite3.connect(file), sqlite3.connect(":memory:")
+        self._database = sqlite3.connect(file)
+        self._first = sqlite3.connect(":memory:")
         self._database.backup(self._first)
         for resource in (self._storage, self._database, self._first):
             atexit.register(resource.close)
@@ -204,7 +205,8 @@ async def _call(site: _FuzzedCoordinator, method: str, header: str, message: byt
     stop = threading.Event()
     stop.set()
     release_key_service.serve(site.host, stop)  # Without a release key, this only registers its RPCs.
-    admission, limits = OidcAdmission(site.host, secret("ci")), Limits(auth_failure_seconds=0)
+    admission = OidcAdmission(site.host, secret("ci"))
+    limits = Limits(auth_failure_seconds=0)
     # This path can never be a directory, so no input is ever written to the disk.
     artifacts = ArtifactService(site.writer, ArtifactSettings(directory=Path(os.devnull)))
     answers = CoordinatorServicer(
@@ -239,9 +241,11 @@ def read_call(data: bytes) -> bool:
     The rest of the first line is the caller's name or authentication header. A protobuf message or a draft
     follows.
     """
-    site, method = _site_of(os.getpid()), [*_METHODS][sum(data[:1]) % len(_METHODS)]
+    site = _site_of(os.getpid())
+    method = [*_METHODS][sum(data[:1]) % len(_METHODS)]
     line, _, message = data[1:].partition(b"\n")
-    who, code = line.decode("latin-1"), ""
+    who = line.decode("latin-1")
+    code = ""
     header = _HEADERS.get(who, who.replace("<token>", _JOB_TOKEN))
     with _without_defects():
         try:
@@ -264,11 +268,13 @@ def read_call(data: bytes) -> bool:
 
 
 def calls() -> Iterator[bytes]:
-    reason, policy = _ORG.request_notes("Faster."), _ORG.state.policy.digest
+    reason = _ORG.request_notes("Faster.")
+    policy = _ORG.state.policy.digest
     block = KeyBlock(
         signer="rita", signed_at=_NOW, policy=policy, owner="rita", keys=frozenset({key("rita").id})
     )
-    asked, proposed = _ORG.draft(version="3.0", notes=reason), _ORG.propose().policy_payload
+    asked = _ORG.draft(version="3.0", notes=reason)
+    proposed = _ORG.propose().policy_payload
     attached = b64encode(_ORG.attachments[reason["reason"]].data)
     proposal = (
         b'\n<e0 %b>\n{"policy_payload":"<b0>","policy_signatures":<s1>,"root_signatures":[],"inherited":[]}'
@@ -335,7 +341,8 @@ def read_route(data: bytes) -> bool:
 
     As in uvicorn, only ASCII URLs reach the application.
     """
-    site, (head, _, body) = _site_of(os.getpid()), data.partition(b"\n\n")
+    site = _site_of(os.getpid())
+    (head, _, body) = data.partition(b"\n\n")
     first, *lines = head.split(b"\n")
     if not (asked := re.fullmatch(rb"([A-Z]+) ([!->@-~]+)\??([!-~]*)", first)):
         return False
@@ -349,7 +356,8 @@ def read_route(data: bytes) -> bool:
     }
     with _without_defects():
         start, *parts = asyncio.run(_fetch(site, scope, body))
-        status, headers = start["status"], dict(start["headers"])
+        status = start["status"]
+        headers = dict(start["headers"])
         site.end_input(may_change=status == 200 and asked[1] == b"POST")
     page = b"".join(part["body"] for part in parts)
     assert status < 500, page

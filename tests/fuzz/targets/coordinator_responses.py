@@ -86,7 +86,8 @@ def _write_answer(method: str, draft: bytes) -> bytes:
 
     The placeholder ``<0>`` stands for line 0 in base64. The names in ``_MARKS`` are placeholders too.
     """
-    marks, last = {**_MARKS}, b""
+    marks = {**_MARKS}
+    last = b""
     for number, line in enumerate(Attacker(CompromiseLevel.NOTHING).seal(draft)[:4]):
         filled = re.sub(rb"<(\w+)>", lambda mark: b64encode(marks.get(mark[1], b"")), line, count=50)
         marks[b"%d" % number] = last = filled[: 1 << 17]
@@ -141,11 +142,9 @@ def _fetch(agent: Agent) -> None:
 
 
 def _review_pending(agent: Agent) -> None:
-    pending, policy_context = (
-        agent.transport.get_pending(),
-        PolicyContext(
-            state=agent.state, history=agent.history, stored_before=agent.replica.count_stored_before
-        ),
+    pending = agent.transport.get_pending()
+    policy_context = PolicyContext(
+        state=agent.state, history=agent.history, stored_before=agent.replica.count_stored_before
     )
     check_shown(*pending.invited)
     for enrolled in open_enrollments(pending, policy_context.state):
@@ -216,7 +215,8 @@ def read_answers(data: bytes) -> None:
 
     The rest of the input contains the coordinator's responses, of which the last is repeated.
     """
-    chosen, left = sum(data[:1]) % len(_READERS), data[1:].split(_NEXT)
+    chosen = sum(data[:1]) % len(_READERS)
+    left = data[1:].split(_NEXT)
 
     def call(method: str, _: bytes, **__: float) -> bytes:
         answer = left.pop(0) if len(left) > 1 else left[0]
@@ -242,7 +242,8 @@ def _page(start: int, end: int, checkpoint: str, *, is_last: bool = True, of: st
 
 
 def answers() -> Iterator[bytes]:
-    size, end = _ORG.state.size, _FIRST_END[0]
+    size = _ORG.state.size
+    end = _FIRST_END[0]
     signed = (sign_payload(_ENROLLS, secret(f"erin{by}")) for by in ("", "/witness", "/invitation"))
     joins = canonical_json(MessageToDict(write_envelope(join_envelopes(signed))))
     proposal = canonical_json({**_PROPOSED.to_json(), "policy_payload": "<0>"})

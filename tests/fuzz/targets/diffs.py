@@ -48,7 +48,8 @@ def _apply(lines: Iterable[DiffLine], old: list[tuple[str, int]]) -> list[tuple[
 def show_difference(data: bytes) -> None:
     """Diff a file, given as a line with its name and both versions."""
     first, _, texts = data[:_MAX_BYTES].partition(b"\n")
-    name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
+    name = first.decode(errors="surrogateescape")
+    (old, _, new) = texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
     hunks = compare_texts(old, new, until=math.inf)
     file = ChangedFile(

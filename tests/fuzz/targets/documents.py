@@ -48,7 +48,8 @@ def trust_files() -> list[bytes]:
 
 def read_checkpoint(data: bytes) -> None:
     """Parse a checkpoint. If the first byte is odd, the text is first signed with the log key."""
-    note, is_stolen = data[1:], sum(data[:1]) % 2
+    note = data[1:]
+    is_stolen = sum(data[:1]) % 2
     if is_stolen:
         text, _, lines = note.partition(b"\n\n")
         note = sign_note(text.decode(errors="replace") + "\n", secret("log"), _ORIGIN) + lines

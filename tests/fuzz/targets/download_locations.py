@@ -40,7 +40,8 @@ def _search_directory(data: bytes) -> None:
     name = os.fsdecode(line[:200].replace(b"/", b"").replace(b"\0", b""))
     inputs = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
     with TemporaryDirectory() as directory:
-        other, honest = Path(directory, name + SUFFIX), Path(directory, "z" * 201 + SUFFIX)
+        other = Path(directory, name + SUFFIX)
+        honest = Path(directory, "z" * 201 + SUFFIX)
         for path, said in (other, payload), (honest, _REQUEST):
             path.write_bytes(b'{"payload":"%b"}' % b64encode(said))
         found = find_bundles(directory, inputs)

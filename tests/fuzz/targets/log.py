@@ -71,7 +71,8 @@ def _check_still_readable(state: LogState, store: MemoryStore) -> None:
 @cache
 def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
     """Return the organization's log as a draft, and the signatures that its members have made."""
-    lines, marks = list[bytes](), dict[bytes, bytes]()
+    lines = list[bytes]()
+    marks = dict[bytes, bytes]()
     labels = {key(member).id: member.encode() for member in _MEMBERS}
 
     def add(text: bytes) -> int:
@@ -95,7 +96,9 @@ def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
 
 def read_log(data: bytes) -> None:
     """Read a log from a draft (see ``attacker``), in which lines that start with ``!`` are the entries."""
-    theft, store, at = CompromiseLevel(2 + sum(data[:1]) % 2), MemoryStore(), START + 30 * DAY
+    theft = CompromiseLevel(2 + sum(data[:1]) % 2)
+    store = MemoryStore()
+    at = START + 30 * DAY
     lines = Attacker(theft, _draft_log()[1]).seal(data[1:])
     entries = [read_entry(line[1:]) for line in lines if line.startswith(b"!")]
     require(bool(entries), "log.empty")
@@ -129,7 +132,8 @@ def read_statement(data: bytes) -> None:
 
 
 def statements() -> Iterator[bytes]:
-    at, policy = _ORG.now, _ORG.state.policy.digest
+    at = _ORG.now
+    policy = _ORG.state.policy.digest
     said: dict[str, Any] = {"signer": "rita", "signed_at": at}
     for document in (
         _ORG.draft(version="3.0"),
@@ -184,14 +188,16 @@ def passkeys_answers() -> Iterator[bytes]:
 
 def read_policy_text(data: bytes) -> None:
     """Turn a ``policy.toml`` into a first proposal, or parse a proposed policy, and render the result."""
-    root, policy = _ORG.state.root, _ORG.state.policy
+    root = _ORG.state.root
+    policy = _ORG.state.policy
     if data.startswith(b"{"):
         proposed = read_policy(data)
     else:
         text = data.decode(errors="replace")
         joined = [enrollment(initial_signer) for initial_signer in read_initial_signers(text)[1]]
         first = draft_first_policy(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
-        root, proposed = first.root or root, first.policy
+        root = first.root or root
+        proposed = first.policy
         config = policy_config_of(root, proposed)
         check_honest(read_policy_config(write_policy_config(config)) == config, config)
     describe_policy(root, proposed)
@@ -221,7 +227,8 @@ def read_copies(data: bytes) -> None:
 
     If the first byte is odd, the rest of the input is signed with the release key.
     """
-    is_stolen, file = sum(data[:1]) % 2, data[1:]
+    is_stolen = sum(data[:1]) % 2
+    file = data[1:]
     if is_stolen:
         file = canonical_json(sign_payload(file, secret("release-key")).to_json())
     _, shipped = open_statement(file, _release().commit.ceremony.request, _release().newest_policy)

@@ -39,7 +39,8 @@ def check_pack(data: bytes) -> None:
     require(_NAME.fullmatch(name) is not None, "usage.file")
     changed = name.decode(errors="surrogateescape")
     others = {path: old for path, old in _honest_pack().items() if not _is_in_the_way(path, changed)}
-    files, parser = others | {changed: content}, ArgumentParser()
+    files = others | {changed: content}
+    parser = ArgumentParser()
     check_command.add_arguments(parser)
     parser.set_defaults(json=False)
     with TemporaryDirectory() as directory, chdir(directory), redirect_stdout(StringIO()) as screen:

@@ -61,7 +61,8 @@ _REQUEST_LINE: Final = 3
 
 def _write_draft() -> bytes:
     """Return the seed input, in which alice signed a critical finding and bob signed no findings."""
-    why, found = _SALT + b"Faster.", [_SALT + write_findings(findings) for findings in ([_CRITICAL], [])]
+    why = _SALT + b"Faster."
+    found = [_SALT + write_findings(findings) for findings in ([_CRITICAL], [])]
     asked = request(
         "rita", _POLICY, START, notes=RequestNotes(deadline=START + DAY, reason=digest_of(why)).to_json()
     )
@@ -109,7 +110,8 @@ def _look(lines: list[bytes]) -> Any:
     def fill(mark: re.Match[bytes]) -> bytes:
         return b64encode(lines[int(mark[1])] if int(mark[1]) < len(lines) else b"")
 
-    answer, page = b64encode(re.sub(rb"<b(\d)>", fill, lines[-1])).decode(), _start(SCRIPT)
+    answer = b64encode(re.sub(rb"<b(\d)>", fill, lines[-1])).decode()
+    page = _start(SCRIPT)
     asked = {"digest": digest_of(lines[_REQUEST_LINE]), "name": "pia", "answer": answer}
     print(json.dumps(asked), file=page.stdin, flush=True)
     _last.update(json.loads(page.stdout.readline() if page.stdout else ""))

@@ -44,7 +44,8 @@ _CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (
 
 def read_answers(data: bytes) -> None:
     """Run the operation that the first byte selects. ``<d1>`` is the digest of the next response's body."""
-    answers, digests = list[bytes](), [_IMAGE.encode()] * 10
+    answers = list[bytes]()
+    digests = [_IMAGE.encode()] * 10
     for response in reversed(data[1:].split(NEXT)[:20]):
         answers.insert(0, re.sub(rb"<d(\d)>", lambda mark: digests[-int(mark[1])], response))
         digests.append(digest_of(answers[0].partition(b"\r\n\r\n")[2]).encode())
@@ -58,10 +59,14 @@ def read_answers(data: bytes) -> None:
 
 
 def answers() -> Iterator[bytes]:
-    there, made, missing = ok(""), b"HTTP/1.1 201\r\n\r\n", b"HTTP/1.1 404\r\n\r\n"
+    there = ok("")
+    made = b"HTTP/1.1 201\r\n\r\n"
+    missing = b"HTTP/1.1 404\r\n\r\n"
     entry = {"artifactType": "kind", "digest": "<d1>", "size": 1}
-    ours, theirs = entry | {"annotations": _MARK}, entry | {"annotations": {}}
-    listed, empty = ok({"manifests": [entry]}, INDEX), ok({"manifests": []}, INDEX)
+    ours = entry | {"annotations": _MARK}
+    theirs = entry | {"annotations": {}}
+    listed = ok({"manifests": [entry]}, INDEX)
+    empty = ok({"manifests": []}, INDEX)
     attached = [ok({"artifactType": "kind", "layers": [entry], "annotations": _MARK}, MANIFEST), ok("a")]
     image = {
         "config": {"mediaType": "settings", "digest": "<d1>", "size": 14},

@@ -92,7 +92,8 @@ def read_answers(data: bytes) -> None:
 def answers() -> Iterator[bytes]:
     moved = b"HTTP/1.1 302 Found\r\nLocation: https://[::2]:1/b?c\r\n\r\n"
     login = b'HTTP/1.1 401 No\r\nWWW-Authenticate: Bearer realm="https://a.example/t",service="a"\r\n\r\n'
-    index, empty = b"Content-Type: %b\r\n" % INDEX.encode(), b'\r\n{"manifests":[{}]}'
+    index = b"Content-Type: %b\r\n" % INDEX.encode()
+    empty = b'\r\n{"manifests":[{}]}'
     key = b'{"kty":"RSA","kid":"a","e":"AQAB","n":"%b"}' % encode(b"\xff" * 256)
     for call, responses in (
         (0, [moved, _OK + b"Content-Length: 4\r\n\r\nblob"]),
@@ -117,7 +118,9 @@ def read_image(data: bytes) -> None:
 
     The placeholder ``<d0>`` stands for the digest of line 0, and ``<s0>`` for its size.
     """
-    digests, sizes, documents = list[bytes](), list[bytes](), dict[str, bytes]()
+    digests = list[bytes]()
+    sizes = list[bytes]()
+    documents = dict[str, bytes]()
     for line in data.split(b"\n")[:10]:
         line = re.sub(rb"<d(\d)>", lambda mark: b"".join(digests[int(mark[1]) :][:1]), line)
         line = re.sub(rb"<s(\d)>", lambda mark: b"".join(sizes[int(mark[1]) :][:1]), line)
@@ -176,7 +179,8 @@ def read_job_token(data: bytes) -> None:
     The first byte selects the CI provider, and whether the provider signs arbitrary content.
     """
     signs_anything, provider = divmod(sum(data[:1]) % 4, 2)
-    issuer, (header, _, claims) = _ISSUERS[provider], data[1:].partition(b"\n")
+    issuer = _ISSUERS[provider]
+    (header, _, claims) = data[1:].partition(b"\n")
     signed = encode(header) + b"." + encode(claims)
     honest = encode(_HEADER) + b"." + encode(_claims(issuer))
     signature = rsa_key("first").sign(signed, PKCS1v15(), SHA256()) if signs_anything else _sign(honest)
@@ -184,7 +188,8 @@ def read_job_token(data: bytes) -> None:
     push = open_token(
         signed + b"." + encode(signature), keys, issuer.settings(), "acme", "widget", "1.0", at=START
     )
-    said, true = json.loads(claims), json.loads(_claims(issuer))
+    said = json.loads(claims)
+    true = json.loads(_claims(issuer))
     chosen_by_policy = true.keys() - {"aud", "sha", "iat", "nbf", "exp"}
     check_honest(signs_anything or signed == honest, push)
     check_honest(all(said[name] == true[name] for name in chosen_by_policy), push)

@@ -25,7 +25,8 @@ _APPROVED: Final = request("rita", POLICY, START, artifacts=tuple(subject(*file)
 
 def _unpack(archive: bytes) -> tuple[bytes, int]:
     """Return the unpacker's output and exit code. An exception would only terminate its process."""
-    system, code = Mock(stdin=Mock(buffer=io.BytesIO(archive)), stdout=Mock(buffer=io.BytesIO())), 1
+    system = Mock(stdin=Mock(buffer=io.BytesIO(archive)), stdout=Mock(buffer=io.BytesIO()))
+    code = 1
     with patch.multiple(unpacker, sys=system, signal=Mock(), resource=Mock()), suppress(Exception):
         unpacker.main()
         code = 0

@@ -50,7 +50,8 @@ def _wrap(encrypted: bytes) -> bytes:
 
 def read_backup(data: bytes) -> None:
     """Restore a backup. The first byte says if the rest is the file, its ciphertext, or its plaintext."""
-    layer, content = sum(data[:1]) % 3, data[1:]
+    layer = sum(data[:1]) % 3
+    content = data[1:]
     with TemporaryDirectory() as directory, patch.object(share_files, "_derive_box", lambda *_: _BOX):
         path = Path(directory, "widget.share")
         path.write_bytes(_wrap(_encrypt(content) if layer == 2 else content) if layer else content)

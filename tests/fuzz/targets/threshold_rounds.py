@@ -44,7 +44,8 @@ _Message = TypeVar("_Message", bound=Message)
 _NEXT: Final = b"\n--\n"
 _MAX_MESSAGES: Final = 12
 _HOLDERS: Final = "dan rita"
-_KEY, _PUBLIC = threshold_key(_HOLDERS), shared_public_key(_HOLDERS)
+_KEY = threshold_key(_HOLDERS)
+_PUBLIC = shared_public_key(_HOLDERS)
 
 _ORG: Final = InMemoryOrg(**with_threshold_keys(widget=_HOLDERS))
 _ACCEPTED: Final = _ORG.state.policy
@@ -90,21 +91,26 @@ class _UncheckedHolder:
     """A holder that signs the given messages without checking anything."""
 
     def __init__(self, name: str, messages: tuple[bytes, ...]) -> None:
-        self._number, self._secret = _HOLDERS.split().index(name) + 1, labeled_share(name)[0]
-        self._messages, chance = messages, Random(name)
+        self._number = _HOLDERS.split().index(name) + 1
+        self._secret = labeled_share(name)[0]
+        self._messages = messages
+        chance = Random(name)
         self._nonces = [Nonces(self._secret, chance.randbytes) for _ in messages]
         self.commitments = [pair.commitment for pair in self._nonces]
 
     def answer(self, task: wire.SigningTask) -> wire.SigningReply:
         if not task.commitments:
             return wire.SigningReply(value=self.commitments[task.message_index])
-        signing, nonces = _round_of(task, self._messages), self._nonces[task.message_index]
+        signing = _round_of(task, self._messages)
+        nonces = self._nonces[task.message_index]
         return wire.SigningReply(value=signing.sign_share(self._number, self._secret, nonces))
 
 
 def _run_holder(tasks: list[wire.SigningTask]) -> list[wire.SigningReply]:
     """Send the tasks to the polling loop of dan's agent, and return the reply to each of them."""
-    stop, remaining, replies = threading.Event(), iter(tasks), list[wire.SigningReply]()
+    stop = threading.Event()
+    remaining = iter(tasks)
+    replies = list[wire.SigningReply]()
 
     def poll_signing_task(request: wire.PollSigningTaskRequest) -> wire.SigningTask:
         replies.append(request.reply)
@@ -129,7 +135,8 @@ def _run_holder(tasks: list[wire.SigningTask]) -> list[wire.SigningReply]:
 
 def read_tasks(data: bytes) -> bool:
     """Return whether dan signs anything. He may sign only a valid release, and only once with each nonce."""
-    tasks, used = _read_messages(data, wire.SigningTask), set[bytes]()
+    tasks = _read_messages(data, wire.SigningTask)
+    used = set[bytes]()
     for task, reply in zip(tasks, _run_holder(tasks), strict=True):
         check_honest(reply.refusal in {"", *HolderReason}, reply)
         if not reply.value:
@@ -163,7 +170,8 @@ _TO_SIGN: Final = (b"first", b"second")
 
 def read_replies(data: bytes) -> None:
     """Have a coordinator sign with rita's replies. If it fails, it must name her and not dan."""
-    remaining, dan = iter(_read_messages(data, wire.SigningReply)), _UncheckedHolder("dan", _TO_SIGN)
+    remaining = iter(_read_messages(data, wire.SigningReply))
+    dan = _UncheckedHolder("dan", _TO_SIGN)
 
     def ask(_: Mapping[str, str], task: wire.SigningTask) -> dict[str, wire.SigningReply]:
         reply = next(remaining, None)

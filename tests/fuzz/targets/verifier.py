@@ -62,7 +62,8 @@ def _honest_root() -> bytes:
 def judge(data: bytes) -> str:
     """Sign and verify a draft, and return the error code, or an empty string if verification succeeds."""
     theft, lines = seal(data)
-    trust, proved = trust_in(lines[0]), list[VerifiedRelease | VerifiedStatus]()
+    trust = trust_in(lines[0])
+    proved = list[VerifiedRelease | VerifiedStatus]()
     try:
         statuses = [open_status(status, trust) for status in statuses_in(lines)]
         proved += statuses

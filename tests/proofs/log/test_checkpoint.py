@@ -26,7 +26,8 @@ ENCODED = b64encode(ROOT).decode()
 
 # Go's checksum database, under its published key; the first is the example of C2SP, which
 # prints it with another origin and key name
-GO_ORIGIN, GO_NAME = "go.sum database tree", "sum.golang.org"
+GO_ORIGIN = "go.sum database tree"
+GO_NAME = "sum.golang.org"
 GO_KEY = PublicKey.from_raw(Scheme.ED25519, b64decode("Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8")[1:])
 PUBLISHED = [
     (

@@ -21,9 +21,11 @@ from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Sche
 from tests.proofs.error_assertions import refuses
 
 LOG = Ed25519PrivateKey(bytes(range(32)))
-CAROL, DAVE = Ed25519PrivateKey(b"\x01" * 32), Ed25519PrivateKey(b"\x02" * 32)
+CAROL = Ed25519PrivateKey(b"\x01" * 32)
+DAVE = Ed25519PrivateKey(b"\x02" * 32)
 NAME = "acme.example/witness/carol"
-BY_CAROL, BY_DAVE = Cosigner(NAME, CAROL.public), Cosigner("acme.example/witness/dave", DAVE.public)
+BY_CAROL = Cosigner(NAME, CAROL.public)
+BY_DAVE = Cosigner("acme.example/witness/dave", DAVE.public)
 CHECKPOINT = Checkpoint("log.acme.example", 7, b"\x07" * 32)
 NOTE = sign_checkpoint(CHECKPOINT, LOG)
 AT = datetime(2026, 3, 1, 12, 0, 5, tzinfo=UTC)
@@ -94,7 +96,8 @@ def test_a_published_cosignature_does_not_verify_once_anything_is_altered(place:
 
 
 def test_a_cosignature_line_has_the_same_layout_as_the_c2sp_example() -> None:
-    example, ours = b64decode(EXAMPLE_LINE), b64decode(by(CAROL, NAME).split(" ")[2])
+    example = b64decode(EXAMPLE_LINE)
+    ours = b64decode(by(CAROL, NAME).split(" ")[2])
     assert len(ours) == len(example) == 4 + 8 + 64
     assert int.from_bytes(example[4:12], "big") == 1679315147
     assert int.from_bytes(ours[4:12], "big") == int(AT.timestamp())
@@ -108,7 +111,8 @@ def test_a_cosignature_covers_header_time_and_checkpoint() -> None:
 
 
 def test_a_parsed_cosignature_has_its_witness_and_its_time() -> None:
-    mine, theirs = by(CAROL, NAME), by(DAVE, BY_DAVE.name, at=AT + timedelta(minutes=1))
+    mine = by(CAROL, NAME)
+    theirs = by(DAVE, BY_DAVE.name, at=AT + timedelta(minutes=1))
     assert read(mine, theirs) == (
         Cosignature(cosigner=BY_CAROL, at=AT),
         Cosignature(cosigner=BY_DAVE, at=AT + timedelta(minutes=1)),
@@ -172,7 +176,8 @@ def test_a_cosignature_dated_after_the_year_9999_is_refused(seconds: int) -> Non
 
 
 def test_a_witness_that_cosigned_twice_counts_once_with_its_earlier_time() -> None:
-    earlier, later = by(CAROL, NAME), by(CAROL, NAME, at=AT + timedelta(hours=1))
+    earlier = by(CAROL, NAME)
+    later = by(CAROL, NAME, at=AT + timedelta(hours=1))
     assert read(later, earlier) == read(earlier, later) == (Cosignature(cosigner=BY_CAROL, at=AT),)
 
 

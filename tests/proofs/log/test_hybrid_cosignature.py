@@ -21,7 +21,8 @@ from tests.harness.old_cryptography import DEFECTS, without_mldsa
 from tests.proofs.error_assertions import refuses
 
 NAME: Final = "acme.example/alice"
-ALICE, RAW = secret("alice/hybrid/witness"), second_secret("alice/hybrid/witness").raw
+ALICE = secret("alice/hybrid/witness")
+RAW = second_secret("alice/hybrid/witness").raw
 IMPOSTOR: Final = HybridPrivateKey(secret("alice/witness"), second_secret("mallory"))
 CHECKPOINT: Final = Checkpoint("log.acme.example", 7, b"\x07" * 32)
 

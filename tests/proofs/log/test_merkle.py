@@ -80,7 +80,8 @@ def test_the_frontier_computes_the_correct_root_hash_at_every_tree_size() -> Non
 
 
 def test_appending_gives_every_complete_node_once_and_the_leaf_first() -> None:
-    frontier, nodes = Frontier(), list[Node]()
+    frontier = Frontier()
+    nodes = list[Node]()
     for size in range(LARGEST):
         frontier, completed = frontier.extend([LEAVES[size]])
         assert completed[0] == (0, size, LEAVES[size])
@@ -96,7 +97,8 @@ def test_appending_gives_every_complete_node_once_and_the_leaf_first() -> None:
 def test_appending_leaves_in_batches_gives_the_same_tree_as_appending_them_one_by_one(
     batches: list[int],
 ) -> None:
-    batched, one_by_one = Frontier(), Frontier()
+    batched = Frontier()
+    one_by_one = Frontier()
     for count in batches:
         leaves = [leaf_hash(bytes([batched.size % 251, number])) for number in range(count)]
         batched, nodes = batched.extend(leaves)
@@ -191,7 +193,8 @@ def test_an_inclusion_proof_is_refused_for_another_leaf_index_or_root(
     count: Callable[..., int],
 ) -> None:
     for index, size in [(index, size) for index, size in INCLUSIONS if size <= count(SPOILT, deep=LARGEST)]:
-        proof, root = path(index, 0, size), root_of(0, size)
+        proof = path(index, 0, size)
+        root = root_of(0, size)
         for other in range(size):
             if other != index:
                 with refuses(ProofError, NOT_INCLUDED):

@@ -29,7 +29,8 @@ from tests.proofs.error_assertions import refuses
 
 VECTORS = json.loads(Path(__file__).with_name("authenticator_vectors.json").read_text())
 """Signatures that were made by the software authenticators of OpenSSH and Chromium."""
-ED25519, P256 = secret("alice"), secret("alice/p256")
+ED25519 = secret("alice")
+P256 = secret("alice/p256")
 PASSKEY = FakePasskey(bare=P256)
 
 
@@ -37,7 +38,8 @@ PASSKEY = FakePasskey(bare=P256)
 def test_each_authenticator_test_vector_is_accepted_or_refused_as_expected(vector: dict[str, str]) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert key.fingerprint == vector["fingerprint"]
-    signature, signed = bytes.fromhex(vector["signature"]), bytes.fromhex(vector["signed"])
+    signature = bytes.fromhex(vector["signature"])
+    signed = bytes.fromhex(vector["signed"])
     if "error" not in vector:
         key.verify(signature, signed)
         return
@@ -176,7 +178,8 @@ def test_a_truncated_padded_or_corrupted_openssh_key_blob_is_refused() -> None:
 def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Path) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert not key.is_plain
-    signers, signature = tmp_path / "signers", tmp_path / "signature"
+    signers = tmp_path / "signers"
+    signature = tmp_path / "signature"
     kind = SshReader(key.ssh_blob).string().decode()
     signers.write_text(f"alice {kind} {encode_base64(key.ssh_blob)}\n")
     made = bytes.fromhex(vector["signature"])
@@ -212,7 +215,9 @@ def test_a_signature_has_at_most_1024_bytes() -> None:
 def test_an_ecdsa_signature_with_extra_leading_zeros_is_refused(zeros: int) -> None:
     key = FakeSecurityKey(bare=P256)
     reader = SshReader(key.sign(b"yes"))
-    kind, numbers, rest = reader.string(), SshReader(reader.string()), reader.take(5)
+    kind = reader.string()
+    numbers = SshReader(reader.string())
+    rest = reader.take(5)
     padded = ssh_string(bytes(zeros) + numbers.string()) + ssh_string(numbers.string())
     with refuses(BadSignatureError, "is malformed"):
         key.public.verify(ssh_string(kind) + ssh_string(padded) + rest, b"yes")

@@ -23,7 +23,8 @@ NEUTRAL: Point = (0, 1)
 
 
 def add(a: Point, b: Point) -> Point:
-    (x1, y1), (x2, y2) = a, b
+    (x1, y1) = a
+    (x2, y2) = b
     k = D * x1 * x2 * y1 * y2
     x = (x1 * y2 + x2 * y1) * pow(1 + k, -1, P)
     y = (y1 * y2 + x1 * x2) * pow(1 - k, -1, P)
@@ -35,7 +36,8 @@ def times(scalar: int, point: Point) -> Point:
     while scalar:
         if scalar & 1:
             result = add(result, point)
-        point, scalar = add(point, point), scalar >> 1
+        point = add(point, point)
+        scalar = scalar >> 1
     return result
 
 
@@ -46,7 +48,8 @@ def encode(point: Point) -> bytes:
 def decode(data: bytes) -> Point | None:
     """Decode a point leniently, accepting noncanonical encodings. Return None if it is not on the curve."""
     number = int.from_bytes(data, "little")
-    y, sign = number % 2**255 % P, number >> 255
+    y = number % 2**255 % P
+    sign = number >> 255
     square = (y * y - 1) * pow(D * y * y + 1, -1, P) % P
     root = pow(square, (P + 3) // 8, P)
     for x in (root, root * pow(2, (P - 1) // 4, P) % P):

@@ -39,7 +39,9 @@ WYCHEPROOF: Final = json.loads(
 VECTORS: Final = [
     {**vector, "key": group["publicKey"]} for group in WYCHEPROOF["testGroups"] for vector in group["tests"]
 ]
-ALICE, SECOND, MALLORY = secret("alice/hybrid"), second_secret("alice/hybrid"), second_secret("mallory")
+ALICE = secret("alice/hybrid")
+SECOND = second_secret("alice/hybrid")
+MALLORY = second_secret("mallory")
 PAYLOAD: Final = b'{"approved":true}'
 MESSAGE: Final = pre_authentication_encoding(PAYLOAD_TYPE, PAYLOAD)
 ENVELOPE: Final = sign_payload(PAYLOAD, ALICE)
@@ -61,7 +63,9 @@ def forged(**changes: Any) -> Envelope:
 
 def test_the_wycheproof_file_is_complete() -> None:
     results = [vector["result"] for vector in VECTORS]
-    assert (len(results), results.count("valid"), results.count("invalid")) == (173, 75, 98)
+    assert len(results) == 173
+    assert results.count("valid") == 75
+    assert results.count("invalid") == 98
 
 
 @pytest.mark.parametrize("vector", VECTORS, ids=lambda vector: str(vector["tcId"]))
@@ -87,7 +91,8 @@ def test_a_seed_is_neither_shown_nor_pickled(key: object) -> None:
 
 
 def test_a_second_key_changes_the_fingerprint_but_not_the_id() -> None:
-    classical, swapped = secret("alice").public, HybridPrivateKey(secret("alice"), MALLORY).public
+    classical = secret("alice").public
+    swapped = HybridPrivateKey(secret("alice"), MALLORY).public
     keys = (classical, ALICE.public, swapped)
     assert [key.is_hybrid for key in keys] == [False, True, True]
     assert len({key.fingerprint for key in keys}) == 3
@@ -98,7 +103,8 @@ def test_a_second_key_changes_the_fingerprint_but_not_the_id() -> None:
 
 @pytest.mark.parametrize("kind", ["", "/p256", "/stick", "/p256-stick", "/phone"])
 def test_a_key_of_any_scheme_can_be_hybrid(kind: str) -> None:
-    hybrid, classical = secret(f"alice/hybrid{kind}"), secret(f"alice{kind}")
+    hybrid = secret(f"alice/hybrid{kind}")
+    classical = secret(f"alice{kind}")
     assert sign_payload(PAYLOAD, hybrid).is_signed_by(hybrid.public)
     assert not sign_payload(PAYLOAD, classical).is_signed_by(hybrid.public)
 

@@ -52,7 +52,9 @@ def openssl(*arguments: str | Path, accepted: bool = True) -> bytes:
 def verify_with_openssl(
     directory: Path, key: PublicKey, signature: bytes, message: bytes, *, accepted: bool
 ) -> None:
-    public, made, text = directory / "key.pem", directory / "signature", directory / "message"
+    public = directory / "key.pem"
+    made = directory / "signature"
+    text = directory / "message"
     public.write_bytes(key.to_pem())
     made.write_bytes(signature)
     text.write_bytes(message)
@@ -92,7 +94,8 @@ def test_keys_made_by_openssl_are_read_and_their_signatures_verified(kind: str, 
     openssl(*GENERATE[kind], "-out", path)
     public = PublicKey.from_pem(openssl("pkey", "-in", path, "-pubout"))
     assert public.to_pem() == openssl("pkey", "-in", path, "-pubout")
-    message, signature = tmp_path / "message", tmp_path / "signature"
+    message = tmp_path / "message"
+    signature = tmp_path / "signature"
     message.write_bytes(b"message")
     if public.scheme is Scheme.ED25519:
         openssl("pkeyutl", "-sign", "-inkey", path, "-rawin", "-in", message, "-out", signature)

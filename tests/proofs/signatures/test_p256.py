@@ -35,7 +35,8 @@ def der(r: int, s: int) -> str:
 
 def test_the_vectors_of_rfc_6979_are_signed_and_verified() -> None:
     assert KEY.public.raw.hex() == "04" + X + Y
-    sample, test = f"3046022100{R}022100{S}", f"3045022100{R_TEST}0220{S_TEST}"
+    sample = f"3046022100{R}022100{S}"
+    test = f"3045022100{R_TEST}0220{S_TEST}"
     assert KEY.sign(b"sample").hex() == sample
     assert KEY.sign(b"test").hex() == test
     KEY.public.verify(bytes.fromhex(sample), b"sample")
@@ -46,7 +47,8 @@ def test_a_signature_with_a_negated_s_value_also_verifies() -> None:
     KEY.public.verify(bytes.fromhex(der(int(R, 16), N - int(S, 16))), b"sample")
 
 
-r_int, s_int = int(R, 16), int(S, 16)
+r_int = int(R, 16)
+s_int = int(S, 16)
 MALFORMED = [
     ("nothing", ""),
     ("a tag alone", "30"),

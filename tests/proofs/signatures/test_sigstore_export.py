@@ -12,7 +12,8 @@ from tests.harness.keys import secret
 
 @pytest.mark.parametrize("label", ["alice", "alice/p256"])
 def test_a_sigstore_bundle_has_one_signature_with_its_key_fingerprint_and_no_rekor_entry(label: str) -> None:
-    key, alone = secret(label).public, sign_payload(b"{}", secret(label))
+    key = secret(label).public
+    alone = sign_payload(b"{}", secret(label))
     bundle = sigstore_bundle(join_envelopes([alone, sign_payload(b"{}", secret("bob"))]), key)
     signature = {**alone.signatures[0].to_json(), "keyid": key.fingerprint}
     assert json.loads(bundle) == {

@@ -169,7 +169,8 @@ def test_a_field_with_a_json_name_is_read_and_written_under_that_name(
     written: JsonValue, duration: timedelta | None
 ) -> None:
     expected = Renamed(owner="bob", duration=duration)
-    assert (Renamed.read(FieldReader(written)), expected.to_json()) == (expected, written)
+    assert Renamed.read(FieldReader(written)) == expected
+    assert expected.to_json() == written
 
 
 def test_a_field_with_a_json_name_is_refused_under_its_attribute_name() -> None:

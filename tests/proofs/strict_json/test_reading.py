@@ -158,9 +158,11 @@ def test_a_document_of_exactly_the_allowed_size_is_read() -> None:
 def test_reading_the_deepest_document_needs_little_of_the_stack() -> None:
     document = b'{"e":' * MAX_DEPTH + b'"\\ud83d\\ude00"' + b"}" * MAX_DEPTH
     limit = sys.getrecursionlimit()
-    depth, frame = 0, sys._getframe()
+    depth = 0
+    frame = sys._getframe()
     while frame.f_back is not None:
-        depth, frame = depth + 1, frame.f_back
+        depth = depth + 1
+        frame = frame.f_back
     sys.setrecursionlimit(depth + 3 * MAX_DEPTH)
     try:
         value = read_json(document)
@@ -191,7 +193,8 @@ def test_excessive_nesting_is_refused_for_any_mix_of_brackets_quotes_and_escapes
     inside = escaped = False
     for piece in pieces:  # a plain reading of the same text, one character at a time
         if inside:
-            inside, escaped = escaped or piece != '"', piece == "\\" and not escaped
+            inside = escaped or piece != '"'
+            escaped = piece == "\\" and not escaped
         elif piece == "\\":
             break  # the scanner stops here as well
         else:

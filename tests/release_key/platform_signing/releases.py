@@ -28,7 +28,8 @@ class Releases:
     """Creates releases that contain all files in ``dist`` and the given images."""
 
     def __init__(self, workshop: SigningHarness, images: Sequence[Subject] = ()) -> None:
-        self.workshop, self.directory = workshop, workshop.directory
+        self.workshop = workshop
+        self.directory = workshop.directory
         (self.directory / "noting").write_text(_NOTING)
         (self.directory / "noting").chmod(0o700)
         (self.directory / "trust.json").write_bytes(write_file(InMemoryOrg().trust))
@@ -84,7 +85,8 @@ class Releases:
         refused = self._ask(bundle, files)
         shown = code.partition(" ")[0]
         assert add_cause(shown, refused.text) == code
-        assert (refused.exit != 0, f"[{shown}]" in refused.err) == (True, True), f"{code}: {refused.text}"
+        assert refused.exit != 0, f"{code}: {refused.text}"
+        assert f"[{shown}]" in refused.err, f"{code}: {refused.text}"
         assert self._take_started() == [], code
         assert (self.directory / "answer.tar").read_bytes() == b"", code
 

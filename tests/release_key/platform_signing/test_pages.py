@@ -33,7 +33,9 @@ class Reader:
     """Alice types what a page says, and Bob and Carol sign and approve where the page asks for that."""
 
     def __init__(self, workshop: SigningHarness, team: ProcessOrg) -> None:
-        self.workshop, self.team, self.directory = workshop, team, workshop.directory
+        self.workshop = workshop
+        self.team = team
+        self.directory = workshop.directory
         self._variables = ""
         editor = self.directory / "editor"
         editor.write_text(f'#!/bin/sh\ncat {self.directory}/copied >>"$1"\n')

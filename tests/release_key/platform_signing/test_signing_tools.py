@@ -174,7 +174,8 @@ def check_cosign(kind: PackageFormat, workshop: SigningHarness, *others: tuple[s
         assert re.search(reason, refused.text), refused.text
     if kind.build == ARCHIVE:
         refused = workshop.attempt(f"printf x >>widget.zip; {kind.verify}", "signed")
-        assert (refused.exit, "failed to verify signature" in refused.err) == (1, True), refused.text
+        assert refused.exit == 1, refused.text
+        assert "failed to verify signature" in refused.err, refused.text
 
 
 def without(workshop: SigningHarness, left_out: str, *, of: str) -> str:
@@ -202,7 +203,8 @@ def test_notation_accepts_only_an_approved_image_that_the_trusted_key_signed() -
         )
         workshop.run('XDG_CONFIG_HOME=$PWD notation sign "$(cat other)"', "build")
         refused = workshop.attempt('notation verify --verbose "$(cat other)"', "build")
-        assert (refused.exit, "trusted certificate" in refused.err) == (1, True), refused.text
+        assert refused.exit == 1, refused.text
+        assert "trusted certificate" in refused.err, refused.text
 
 
 @pytest.mark.parametrize("what", ["file", "image"])
@@ -219,7 +221,8 @@ def test_cosign_signs_keyless_with_fulcio_and_logs_in_rekor(
     if not os.environ.get("QUORUMSEAL_OWN_NETWORK"):
         pytest.skip("Fulcio, which serves metrics on every address, for lack of a network namespace")
     kind = by_cosign(what, "rekor fulcio tesseract", KEYLESS, BY_IDENTITY)
-    authority, chain = TimestampAuthority(tmp_path), tmp_path / "chain.pem"
+    authority = TimestampAuthority(tmp_path)
+    chain = tmp_path / "chain.pem"
     chain.write_bytes(authority.signer.pem.read_bytes() + authority.root.pem.read_bytes())
     with authority.serving() as address:
         environment = vault.environment | {"TSA": address, "TSA_CHAIN": str(chain)}

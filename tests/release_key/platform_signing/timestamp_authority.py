@@ -16,7 +16,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from quorumseal.frozen import Frozen, Hidden
 from tests.harness.web import QuietHandler, http_server
 
-_EPOCH, _END = datetime(2020, 1, 1, tzinfo=UTC), datetime(2040, 1, 1, tzinfo=UTC)
+_EPOCH = datetime(2020, 1, 1, tzinfo=UTC)
+_END = datetime(2040, 1, 1, tzinfo=UTC)
 _SETTINGS = """\
 [tsa]
 default_tsa = acme

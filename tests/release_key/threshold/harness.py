@@ -67,7 +67,9 @@ class HolderHarness:
     """The organization and its holders, whose clocks show the organization's time plus ``clock_error``."""
 
     def __init__(self, cli: CliOrg, patch: pytest.MonkeyPatch) -> None:
-        self.cli, self.link, self.clock_error = cli, cli.link, timedelta(0)
+        self.cli = cli
+        self.link = cli.link
+        self.clock_error = timedelta(0)
         self._agents: dict[str, Agent] = {}
         self._holders: dict[str, KeyShareHolder] = {}
         # Agents refuse entries from the future, so a test needs a past in which it can advance the clock.
@@ -142,7 +144,8 @@ class HolderHarness:
         self, shares: Sequence[PublicShare], product: str = "widget", public: PublicKey | None = None
     ) -> None:
         """Adopt a policy that gives a product this key. With ``public``, the shares are not checked."""
-        listed, policy = Key.of(public or combine_shares("acme", product, shares)), self.org.state.policy
+        listed = Key.of(public or combine_shares("acme", product, shares))
+        policy = self.org.state.policy
         kept = [old for old in policy.release_keys if product not in old.products and old.key != listed]
         keys = [old for old in self.org.settings.threshold_keys or () if old.key in {k.key.id for k in kept}]
         settings = replace(
@@ -156,7 +159,8 @@ class HolderHarness:
         """Have these holders, or all of them, accept the active policy without any check or prompt."""
         policy = self.org.state.policy
         for name in holders or HOLDERS:
-            files, closed_logs = self.files(name), len(self.cli.agent_factory.home(name).read_closed_logs())
+            files = self.files(name)
+            closed_logs = len(self.cli.agent_factory.home(name).read_closed_logs())
             for listed in threshold_keys_of(policy).values():
                 if share := files.find_share(listed):
                     acceptance = Acceptance(key=listed, policy=policy.digest, closed_logs=closed_logs)
@@ -197,7 +201,8 @@ class HolderHarness:
 
     def sign(self, request: Request | None) -> dict[bytes, bytes]:
         """Run both rounds with every holder, and return the verified signature of each message."""
-        public, signatures = self.public(request.product if request else "widget"), {}
+        public = self.public(request.product if request else "widget")
+        signatures = {}
         for index, message in enumerate(self.messages(request)):
             task = self.first_round(request, index)
             parts = {number: self.holder(name).answer(task) for number, name in enumerate(HOLDERS, start=1)}
@@ -221,7 +226,8 @@ class _PollingHolder(threading.Event):
     def __init__(self, site: HolderHarness, name: str) -> None:
         super().__init__()
         self.output: list[str] = []
-        self._link, self._tasks = site.link, SimpleQueue[wire.SigningTask]()
+        self._link = site.link
+        self._tasks = SimpleQueue[wire.SigningTask]()
         self._requests = SimpleQueue[wire.PollSigningTaskRequest | None]()
         self._thread = threading.Thread(target=self._run, args=(site.cli.agent_factory.home(name),))
         self._thread.start()
@@ -265,7 +271,8 @@ class CoordinatorHarness:
     release_keys: ReleaseKeyCalls
 
     def __init__(self, site: HolderHarness, patch: pytest.MonkeyPatch) -> None:
-        self.site, self.seconds = site, 0.0
+        self.site = site
+        self.seconds = 0.0
         self.holders: dict[str, _PollingHolder] = {}
         self.lies: dict[str, Lie] = {}
         self.traffic: list[wire.SigningTask | wire.PollSigningTaskRequest] = []

@@ -43,7 +43,9 @@ REAL_COST = share_files._ARGON2_PASSES, share_files._ARGON2_BYTES
 @pytest.fixture(autouse=True)
 def no_secret_is_printed(new_site: HolderHarness, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Search the output of every command for the passphrase, and for every share that ever existed."""
-    secrets, outputs, run = set[bytes](), list[str](), new_site.cli.run
+    secrets = set[bytes]()
+    outputs = list[str]()
+    run = new_site.cli.run
     Path("passphrase").write_text(f"{PASSPHRASE}\n")
     monkeypatch.setattr(share_files, "_ARGON2_BYTES", 8192)
     check = share_files.KeyShare.check
@@ -86,7 +88,8 @@ def refused(site: HolderHarness, line: str, *typed: Typed, name: str = "sec-1") 
     before = stored(site, name)
     result = site.cli.run(name, line, *typed, exit_code=None)
     assert result.exit in (2, 3), result.text
-    assert (stored(site, name), site.link.proposals) == (before, [])
+    assert stored(site, name) == before
+    assert site.link.proposals == []
     return result
 
 
@@ -125,7 +128,8 @@ def test_a_share_and_its_encrypted_backup_are_readable_only_by_their_owner(new_s
         result = new_site.cli.run("sec-1", f"{SHARE} --backup sec-1.share")
     finally:
         os.umask(umask)
-    created, directory = new_site.share(), new_site.agent("sec-1").home.directory / "key-shares"
+    created = new_site.share()
+    directory = new_site.agent("sec-1").home.directory / "key-shares"
     paths = (directory, *directory.iterdir(), Path("sec-1.share"))
     assert [path.stat().st_mode & 0o777 for path in paths] == [0o700, 0o600, 0o600]
     assert write_share_line(created.public) in result.out
@@ -136,7 +140,8 @@ def test_a_share_and_its_encrypted_backup_are_readable_only_by_their_owner(new_s
 
 
 def test_running_share_again_keeps_the_share_and_never_overwrites_a_backup(new_site: HolderHarness) -> None:
-    line, before = share(new_site), stored(new_site)
+    line = share(new_site)
+    before = stored(new_site)
     assert share(new_site) == share(new_site, options=" ") == line
     assert share(new_site, options="--backup passphrase") == line
     assert stored(new_site) == before
@@ -145,7 +150,8 @@ def test_running_share_again_keeps_the_share_and_never_overwrites_a_backup(new_s
 
 
 def test_a_share_for_a_replacement_key_leaves_the_current_key_usable(site: HolderHarness) -> None:
-    old, new = share(site), share(site, options="--new --backup new.share")
+    old = share(site)
+    new = share(site, options="--new --backup new.share")
     assert read_share_line(old) == site.key().shares[-1] != read_share_line(new)
     assert share(site, options=" ") == new
     assert site.sign(site.org.commit())
@@ -154,13 +160,15 @@ def test_a_share_for_a_replacement_key_leaves_the_current_key_usable(site: Holde
 def test_another_backup_contains_the_newest_share_and_warns_that_the_key_uses_an_older_one(
     site: HolderHarness,
 ) -> None:
-    warning, line = "The current key uses another share", f"{SHARE} --backup new.share"
+    warning = "The current key uses another share"
+    line = f"{SHARE} --backup new.share"
     assert "The current key uses this share" in site.cli.run("sec-1", f"{SHARE} --backup old.share").text
     assert share_files.read_backup(Path("old.share"), PASSPHRASE.encode()).public == site.key().shares[-1]
     new = share(site, options="--new --backup new.share")
     Path("new.share").rename("vault.share")
     result = site.cli.run("sec-1", line)
-    assert (new in result.out, warning in result.text) == (True, True)
+    assert new in result.out
+    assert warning in result.text
     assert share_files.read_backup(Path("new.share"), PASSPHRASE.encode()).public == read_share_line(new)
 
 
@@ -186,7 +194,8 @@ def test_no_share_is_stored_without_a_backup(
     Path("short").write_text(PASSPHRASE[:11])
     Path("random").write_bytes(b"\x93\n" + bytes(range(200, 230)))  # Only the first line is the passphrase.
     result = refused(new_site, options)
-    assert (result.code, text in result.text) == (code, True), result.text
+    assert result.code == code, result.text
+    assert text in result.text, result.text
 
 
 def test_a_new_share_never_replaces_the_backup_of_the_current_one(new_site: HolderHarness) -> None:
@@ -197,7 +206,8 @@ def test_a_new_share_never_replaces_the_backup_of_the_current_one(new_site: Hold
 def test_a_typed_passphrase_must_be_repeated(
     new_site: HolderHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    typed, line = [PASSPHRASE, "mistyped", PASSPHRASE, PASSPHRASE], "release-key share --product widget"
+    typed = [PASSPHRASE, "mistyped", PASSPHRASE, PASSPHRASE]
+    line = "release-key share --product widget"
     monkeypatch.setattr("getpass.getpass", lambda _: typed.pop(0))
     monkeypatch.setattr("quorumseal.cli.prompts.is_terminal", lambda _: True)
     assert "do not match" in refused(new_site, f"{line} --backup sec-1.share").text
@@ -217,7 +227,8 @@ def test_share_prints_no_line_if_a_file_cannot_be_read_back(
 
     monkeypatch.setattr(share_files, "write_private_file", write_to_faulty_disk)
     result = new_site.cli.run("sec-1", f"{SHARE} --backup sec-1.share", exit_code=3)
-    assert (result.code, result.out) == ("share.damaged", "")
+    assert result.code == "share.damaged"
+    assert result.out == ""
 
 
 def test_a_share_that_other_users_can_read_is_not_used(site: HolderHarness) -> None:
@@ -235,7 +246,8 @@ def test_a_damaged_share_is_not_quoted_and_can_be_restored(site: HolderHarness, 
     path.write_text(path.read_text().replace(text, flipped + ending))
     for line in (SHARE, RESTORE, ACCEPT):
         result = refused(site, line)
-        assert (result.code, path.name in result.text.replace(" ", "")) == ("share.damaged", True)
+        assert result.code == "share.damaged"
+        assert path.name in result.text.replace(" ", "")
     path.unlink()
     site.cli.run("sec-1", RESTORE)
     assert site.sign(None)
@@ -271,7 +283,8 @@ def test_a_damaged_backup_restores_nothing(
     new_site.replace_computer("sec-1", "sec-1/2/witness")
     (path := Path("sec-1.share")).write_bytes(damage(path.read_bytes()))
     result = refused(new_site, RESTORE)
-    assert (result.code, "sec-1.share" in result.text) == (code, True)
+    assert result.code == code
+    assert "sec-1.share" in result.text
 
 
 @pytest.mark.parametrize("wrong", [f"{PASSPHRASE}!\n", ""], ids=["mistyped", "empty"])
@@ -288,7 +301,8 @@ def test_a_wrong_passphrase_restores_nothing_and_can_be_corrected(
 def test_a_backup_is_restored_only_on_its_own_holder_and_keeps_an_acceptance(site: HolderHarness) -> None:
     share(site)
     result = refused(site, RESTORE, name="eng-1")
-    assert (result.code, "Restore it on the agent of sec-1" in result.text) == ("share.other_holder", True)
+    assert result.code == "share.other_holder"
+    assert "Restore it on the agent of sec-1" in result.text
     before = stored(site)
     site.cli.run("sec-1", RESTORE)
     assert stored(site) == before
@@ -427,7 +441,8 @@ def test_accept_warns_of_a_key_that_was_once_blocked(site: HolderHarness) -> Non
 
 
 def test_accept_warns_of_a_key_whose_revocation_a_later_policy_dropped(site: HolderHarness) -> None:
-    org, signers = site.org, site.org.state.policy.signers
+    org = site.org
+    signers = site.org.state.policy.signers
     others = tuple(member for member in signers if member.name != "bea")
     org.change(revoked_keys=revoked_keys("bea"), signers=others)
     org.force_policy(org.propose(revoked_keys=(), signers=signers))
@@ -521,7 +536,8 @@ def test_accept_refuses_a_key_in_which_another_share_has_no_valid_proof(new_site
 
 
 def test_accept_refuses_to_use_a_share_for_a_second_key_or_another_product(site: HolderHarness) -> None:
-    shares, public = site.key().shares, site.public()
+    shares = site.key().shares
+    public = site.public()
     site.list_key([public_share("eng-1"), *shares[1:]])
     assert refused(site, site.accept_line()).code == "share.other_key"
     site.org.change(release_keys=())
@@ -534,7 +550,8 @@ def test_accept_refuses_a_new_key_that_uses_a_replaced_share(
     new_site: HolderHarness, is_restored: bool
 ) -> None:
     """The old share has leaked, and the administrators paste its line instead of the new one."""
-    site, old = new_site, read_share_line(share(new_site))
+    site = new_site
+    old = read_share_line(share(new_site))
     if is_restored:
         site.list_key([public_share("eng-1"), old])
         site.accept("sec-1")
@@ -569,7 +586,8 @@ def test_an_unused_newer_share_blocks_the_published_key_only_until_it_is_moved_a
         site.cli.run("sec-1", RESTORE.replace("sec-1", "new") if is_restored else f"{SHARE} --backup third")
         site.cli.run("sec-1", RESTORE)
     result = refused(site, site.accept_line())
-    assert (result.code, "uses an older share" in result.text) == ("share.other_key", True)
+    assert result.code == "share.other_key"
+    assert "uses an older share" in result.text
     subprocess.run(shlex.split(result.err[result.err.index("mv ") :]), check=True)
     site.cli.run("sec-1", site.accept_line())
     assert site.sign(None)

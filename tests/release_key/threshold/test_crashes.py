@@ -28,7 +28,8 @@ WHILE_SIGNING: Final = (
 
 def check_nonces(records: Sequence[dict[str, Any]]) -> tuple[int, int]:
     """Assert that no nonce was reused, and return the numbers of commitments and of signature shares."""
-    committed, answered = list[bytes](), list[bytes]()
+    committed = list[bytes]()
+    answered = list[bytes]()
     for record in records:
         if record["event"] == "send commitments":
             committed.append(bytes.fromhex(record["value"]))
@@ -47,7 +48,8 @@ def create_key(acme: CrashingOrg, product: str, bystander: str, while_testing: t
 
     Two holders' commands are killed in each step. The third holder's command kills the bystander instead.
     """
-    lines, names = [], acme.random.sample(HOLDERS, 3)
+    lines = []
+    names = acme.random.sample(HOLDERS, 3)
     moments = (COMMAND, "write backup"), (COMMAND, "write share"), (bystander, "write share")
     for name, moment in zip(names, moments, strict=True):
         line = f"release-key share --product {product} --backup {product}.share"
@@ -73,7 +75,9 @@ def crash_acceptance(acme: CrashingOrg, name: str, product: str, victim: str) ->
 
 def crash_release(acme: CrashingOrg, release: str, victim: str, event: str) -> None:
     """Kill a process while it signs a release, and restart it."""
-    team, name, is_supervised = acme.team, acme.random.choice(HOLDERS), acme.random.random() < 0.5
+    team = acme.team
+    name = acme.random.choice(HOLDERS)
+    is_supervised = acme.random.random() < 0.5
     acme.release(release, "bob")
     with acme.crashing_signature(name, victim, event):
         approving = team.spawn("carol", f"approve {release} {acme.file_of(release)} --yes")

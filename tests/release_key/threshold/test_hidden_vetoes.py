@@ -55,14 +55,16 @@ def check_is_refused_until_the_named_file_is_deleted(site: HolderHarness, reques
 def test_a_holder_refuses_a_release_whose_veto_never_reached_the_log_even_after_eight_days(
     site: HolderHarness, is_requested_again: bool
 ) -> None:
-    org, request = site.org, site.org.submit_request()
+    org = site.org
+    request = site.org.submit_request()
     drop_veto(site)
     if is_requested_again:
         org.cancel(request, "rita")
         site.agent("bea").sync()
         request = org.submit_request()
     org.complete(request)
-    assert (refusal(site, request, "eng-1"), refusal(site, request)) == (None, "share.rejected")
+    assert refusal(site, request, "eng-1") is None
+    assert refusal(site, request) == "share.rejected"
     org.wait(8 * DAY)
     assert refusal(site, org.commit(version="2.0")) is None
     assert refusal(site, request) == "share.rejected"
@@ -112,7 +114,8 @@ def test_a_recovery_that_discards_a_veto_does_not_erase_it(site: HolderHarness, 
 def test_a_rejection_that_came_too_late_blocks_the_version_only_until_its_file_is_deleted(
     site: HolderHarness, action: str
 ) -> None:
-    org, license_file = site.org, subject("LICENSE", b"MIT")
+    org = site.org
+    license_file = subject("LICENSE", b"MIT")
     files = (license_file, subject())
     release = org.commit(artifacts=files) if action == "hold" else None
     request = org.submit_request(action=action, artifacts=files)
@@ -138,7 +141,8 @@ def test_a_holder_signs_although_a_duplicate_was_canceled_but_not_after_a_veto_o
     site: HolderHarness,
 ) -> None:
     org = site.org
-    duplicate, decoy = org.force_request(), org.force_request(artifacts=(subject(content=b"decoy"),))
+    duplicate = org.force_request()
+    decoy = org.force_request(artifacts=(subject(content=b"decoy"),))
     request = org.complete(org.force_request())
     org.force("statement", rejection("rita", duplicate, org.now, "").to_json(), duplicate)
     assert refusal(site, request) is None

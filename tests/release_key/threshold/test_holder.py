@@ -66,7 +66,8 @@ def test_exactly_the_real_quorums_get_a_signature_although_outsiders_fill_every_
             signed.add(people)
     roles = APPROVERS | {"ann": roles_of_ann}
     assert signed == {people for people in releases if is_real_quorum(people, roles)}
-    assert (len(signed), len(releases)) == (expected, 127)
+    assert len(signed) == expected
+    assert len(releases) == 127
 
 
 # What the administrators change
@@ -158,7 +159,8 @@ def test_a_key_that_is_moved_to_another_product_signs_for_neither(site: HolderHa
 def test_each_product_has_its_own_key_which_signs_no_release_of_the_other(site: HolderHarness) -> None:
     site.create_key("gadget")
     site.accept()
-    widget, gadget = site.org.commit(), site.org.commit(product="gadget")
+    widget = site.org.commit()
+    gadget = site.org.commit(product="gadget")
     assert site.sign(widget)
     assert site.sign(gadget)
     swapped = wire.SigningTask(key_id=site.key("widget").key, request_digest=gadget.digest)
@@ -217,7 +219,8 @@ def test_a_holder_refuses_a_key_whose_other_shares_were_replaced(site: HolderHar
 
 
 def test_a_holder_refuses_if_its_product_has_another_release_key(site: HolderHarness) -> None:
-    task, (listed,) = site.task(None), site.org.state.policy.release_keys
+    task = site.task(None)
+    (listed,) = site.org.state.policy.release_keys
     own = ReleaseKey(key=key("mallory/release"), products=names("widget"))
     site.org.change(release_keys=(own, listed))
     assert site.refusals(task) == {"share.other_key"}
@@ -296,7 +299,8 @@ def test_a_stop_prevents_the_signature_even_between_the_rounds_and_cannot_be_hid
     site: HolderHarness, stop: Callable[[ThreeRoleOrg], object], code: str
 ) -> None:
     request = site.org.commit()
-    before, task = branch_of(site.org), site.first_round(request)
+    before = branch_of(site.org)
+    task = site.first_round(request)
     stop(site.org)
     site.clock_error = before.now - site.org.now  # The nonces must not be refused for their age.
     assert site.refusals(task) == site.refusals(request) == {code}
@@ -345,7 +349,8 @@ def test_a_second_round_is_refused_without_a_first_round_and_when_it_is_replayed
 
 def test_a_new_first_round_replaces_the_nonces_of_the_previous_one(site: HolderHarness) -> None:
     request = site.org.commit()
-    old, new = site.first_round(request), site.first_round(request)
+    old = site.first_round(request)
+    new = site.first_round(request)
     assert site.refusals(old) == {"share.bad_value"}
     assert site.refusals(new) == {"share.attempt"}
 
@@ -353,7 +358,8 @@ def test_a_new_first_round_replaces_the_nonces_of_the_previous_one(site: HolderH
 def test_a_holder_never_has_nonces_for_two_messages_of_a_release(site: HolderHarness) -> None:
     """With nonces for about 250 messages, one restored snapshot would allow a forgery (the ROS attack)."""
     request = site.org.commit()
-    earlier, _ = site.first_round(request, 0), site.first_round(request, 1)
+    earlier = site.first_round(request, 0)
+    _ = site.first_round(request, 1)
     assert {len(commitment) for commitment in earlier.commitments} == {64}
     assert site.refusals(earlier) == {"share.attempt"}
 
@@ -365,7 +371,8 @@ def test_a_refused_task_also_discards_the_nonces(site: HolderHarness) -> None:
 
 
 def test_the_nonces_for_one_message_sign_no_other_message(site: HolderHarness) -> None:
-    first, second = site.org.commit(), site.org.commit(version="2.0")
+    first = site.org.commit()
+    second = site.org.commit(version="2.0")
     assert site.refusals(site.task(second, site.first_round(first).commitments)) == {"share.attempt"}
     assert site.refusals(site.task(None, site.first_round(first).commitments)) == {"share.attempt"}
     assert site.refusals(site.task(first, site.first_round(first).commitments, 1)) == {"share.attempt"}
@@ -406,7 +413,9 @@ def test_copies_of_an_idle_holders_memory_never_commit_to_the_same_nonce(site: H
     """A fork stands for a restored snapshot of a virtual machine, whose clock is restored too."""
     request = site.org.commit()
     site.sign(request)
-    task, agent, (reading, writing) = site.task(request), site.agent("sec-1"), os.pipe()
+    task = site.task(request)
+    agent = site.agent("sec-1")
+    (reading, writing) = os.pipe()
     agent.sync = lambda **_: agent.state  # type: ignore[method-assign]  # A fork must not write to SQLite.
     for _ in range(2):
         if not (child := os.fork()):
@@ -441,7 +450,9 @@ def test_signing_leaves_no_nonce_in_memory_and_changes_no_share_file(site: Holde
     def read_files() -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in site.agent("sec-1").home.directory.glob("key-shares/*")}
 
-    request, idle, files = site.org.commit(), count_nonces(), read_files()
+    request = site.org.commit()
+    idle = count_nonces()
+    files = read_files()
     task = site.first_round(request)
     assert count_nonces() == idle + len(HOLDERS)
     assert read_files() == files != {}
@@ -515,7 +526,9 @@ def test_a_thief_with_a_holders_agent_key_and_the_whole_log_cannot_sign(site: Ho
 def test_the_key_survives_ten_staff_changes_a_new_log_and_the_loss_of_every_computer(
     site: HolderHarness,
 ) -> None:
-    org, public, leaving = site.org, site.public(), "amy"
+    org = site.org
+    public = site.public()
+    leaving = "amy"
     for number in range(10):
         org.put(signer(joining := f"engineer{number}", "engineering"), without=leaving)
         assert site.sign(org.commit("alice ann bob carol", f"1.{number}"))

@@ -35,10 +35,12 @@ def let_bob_approve_his_requests(site: HolderHarness) -> None:
 
 def plant_and_invalidate(site: HolderHarness) -> Request:
     """Commit a backdoor with outsiders' keys under honest names, revoke the keys, and request it again."""
-    org, backdoor = site.org, subject(content=BACKDOOR)
+    org = site.org
+    backdoor = subject(content=BACKDOOR)
     (site.cli.directory / ARTIFACT).unlink()  # As usual, the approvers download the files.
     site.link.artifacts[backdoor.digest.sha256] = BACKDOOR
-    head, roles = org.state.witness_state.head, APPROVERS | {"rita": "managers"}
+    head = org.state.witness_state.head
+    roles = APPROVERS | {"rita": "managers"}
     org.put(*(signer(f"{name} {name}/evil", roles[name]) for name in (*QUORUM.split(), "rita")))
     fakes = " ".join(f"{name}/evil" for name in QUORUM.split())
     planted = org.commit(fakes, requester="rita/evil", artifacts=(backdoor,))
@@ -62,7 +64,8 @@ def test_a_script_refuses_files_that_only_another_key_with_the_signers_name_appr
 def test_a_review_marks_only_the_invalid_releases_that_the_signer_never_approved(
     site: HolderHarness,
 ) -> None:
-    org, head = site.org, site.org.state.witness_state.head
+    org = site.org
+    head = site.org.state.witness_state.head
     org.add_outsiders()
     for version, approvers in (("1.0", "alice amy bob mallory1"), ("2.0", OUTSIDERS)):
         site.cli.build(version.encode(), f"widget@{version}/{ARTIFACT}")
@@ -76,7 +79,8 @@ def test_a_review_marks_only_the_invalid_releases_that_the_signer_never_approved
 
 
 def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site: HolderHarness) -> None:
-    org, head = site.org, site.org.state.witness_state.head
+    org = site.org
+    head = site.org.state.witness_state.head
     org.put(signer("mallory", "managers"))
     org.change_settings(sources=source("github.com/mallory/widget"))
     assert site.refusals(org.commit(requester="mallory")) == {"share.unaccepted"}
@@ -132,7 +136,8 @@ def test_a_script_cannot_request_another_persons_files_that_outsiders_approved(s
 def test_a_script_that_requests_earlier_files_again_does_not_approve_them(
     site: HolderHarness, origin: str
 ) -> None:
-    org, head = site.org, site.org.state.witness_state.head
+    org = site.org
+    head = site.org.state.witness_state.head
     let_bob_approve_his_requests(site)
     org.put(signer("bob bob/evil", "security managers"))
     if origin == "approved by outsiders":
@@ -143,7 +148,8 @@ def test_a_script_that_requests_earlier_files_again_does_not_approve_them(
         org.submit_request("bob/evil")
         org.change()
     result = site.cli.run("bob", "request widget@1.0 --yes")
-    assert ("You requested widget 1.0" in result.text, site.cli.signers()) == (True, [])
+    assert "You requested widget 1.0" in result.text
+    assert site.cli.signers() == []
     assert "You approved widget 1.0" in site.cli.paste("bob", result, "yes").text
 
 

@@ -61,7 +61,8 @@ def test_the_certificate_and_each_release_are_signed_once_and_a_revocation_withd
     assert export is not None
     assert export.published_at is not None
     site.public().verify(coordinator.status().certificates[site.key().key], *site.messages(None))
-    assert (coordinator.errors, coordinator.status().waiting) == ({}, {})
+    assert coordinator.errors == {}
+    assert coordinator.status().waiting == {}
     assert "This holder takes part in signing widget 1.0" in coordinator.holders["sec-1"].output[-1]
     coordinator.restart()
     coordinator.work()
@@ -108,7 +109,8 @@ def test_only_the_faulty_holder_is_named_and_signing_resumes_when_it_behaves(
     coordinator.lies.clear()
     coordinator.work()
     assert coordinator.is_signed()
-    assert (coordinator.awaited(), coordinator.errors) == ({}, {})
+    assert coordinator.awaited() == {}
+    assert coordinator.errors == {}
 
 
 @pytest.mark.parametrize("honest", HOLDERS)
@@ -120,7 +122,8 @@ def test_the_only_honest_holder_is_never_blamed(
     coordinator.work()
     expected = dict.fromkeys(coordinator.lies, "invalid")
     assert coordinator.awaited() == coordinator.awaited("widget") == expected
-    assert (coordinator.is_signed(), coordinator.status().certificates) == (False, {})
+    assert coordinator.is_signed() is False
+    assert coordinator.status().certificates == {}
 
 
 @pytest.mark.parametrize("round_number", [1, 2])
@@ -164,7 +167,8 @@ def test_a_stopped_holder_is_named_an_impostor_cannot_answer_for_it_and_its_retu
     assert not impostor.done()
     assert coordinator.awaited() == {"sec-1": "not-running"}
     error = coordinator.errors[DIRECTORY, "widget@1.0"]
-    assert (error.next_step, error.command) == ("On sec-1, run:", "quorumseal agent run")
+    assert error.next_step == "On sec-1, run:"
+    assert error.command == "quorumseal agent run"
     coordinator.start("sec-1")
     coordinator.work(after_seconds=0)
     assert coordinator.is_signed()
@@ -218,7 +222,8 @@ def test_each_holder_reports_its_own_reason(site: HolderHarness, coordinator: Co
 def test_a_damaged_share_is_reported_without_being_quoted(
     site: HolderHarness, coordinator: CoordinatorHarness
 ) -> None:
-    share, (path,) = site.share(), site.agent("sec-1").home.directory.glob("*/*.share")
+    share = site.share()
+    (path,) = site.agent("sec-1").home.directory.glob("*/*.share")
     path.write_bytes(
         path.read_bytes().replace(share.secret.hex().encode(), f"{share.secret.hex()}0".encode())
     )
@@ -248,7 +253,8 @@ def test_accepting_on_running_holders_gets_a_release_signed_that_has_waited_for_
     site.org.wait(8 * DAY)
     site.org.cosign_checkpoint()
     coordinator.work()
-    assert (coordinator.errors, coordinator.awaited()) == ({}, dict.fromkeys(HOLDERS, "policy-not-accepted"))
+    assert coordinator.errors == {}
+    assert coordinator.awaited() == dict.fromkeys(HOLDERS, "policy-not-accepted")
     asked = tasks_for(coordinator, request.digest)
     coordinator.restart()
     coordinator.work()
@@ -309,10 +315,8 @@ def test_a_replacement_key_withdraws_the_old_signatures_and_signs_older_releases
     site.org.wait(8 * DAY)
     site.create_key()
     coordinator.work()
-    assert (coordinator.files, coordinator.awaited()) == (
-        {"widget@1.0": {}},
-        dict.fromkeys(HOLDERS, "key-not-accepted"),
-    )
+    assert coordinator.files == {"widget@1.0": {}}
+    assert coordinator.awaited() == dict.fromkeys(HOLDERS, "key-not-accepted")
     site.accept()
     coordinator.work()
     assert coordinator.is_signed()
@@ -324,7 +328,8 @@ def test_a_break_glass_release_is_signed_only_once_it_is_ratified(
 ) -> None:
     emergency = site.org.release(action="break-glass", by="alice bob")
     coordinator.work()
-    assert (coordinator.is_signed(), tasks_for(coordinator, emergency.digest)) == (False, 0)
+    assert coordinator.is_signed() is False
+    assert tasks_for(coordinator, emergency.digest) == 0
     site.org.commit()
     coordinator.work()
     assert coordinator.is_signed()

@@ -49,11 +49,9 @@ def test_standard_tools_accept_a_threshold_signature_and_refuse_other_files_imag
 ) -> None:
     acme = ThresholdOrg(team.create_organization(options="--publish-to web"))
     team.allow_registry(registry, "alice", "bob", "carol")
-    repository, consumer, file = (
-        f"{registry}/widget",
-        team.computer("consumer"),
-        team.computer("alice") / FILE,
-    )
+    repository = f"{registry}/widget"
+    consumer = team.computer("consumer")
+    file = team.computer("alice") / FILE
     target = f'[targets.image]\nproduct = "widget"\nstaging = "{repository}"\nlocation = "oci:{repository}"\n'
     (team.computer("alice") / "policy.toml").write_text(team.run("alice", "policy show --toml").out + target)
     acme.change_policy("policy edit policy.toml")
@@ -209,7 +207,8 @@ def test_a_share_from_a_demo_signs_the_demo_but_no_release_of_a_real_organizatio
         demo.release("widget@1.0")
         demo.check_signed("widget@1.0", key)
 
-    acme, lines = ThresholdOrg(team.create_organization(options="--publish-to web"), HOLDERS[:2]), []
+    acme = ThresholdOrg(team.create_organization(options="--publish-to web"), HOLDERS[:2])
+    lines = []
     for name in acme.holders:
         acme.add_holder(name)
         acme.start(name)

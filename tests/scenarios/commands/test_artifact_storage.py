@@ -10,7 +10,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.inspected]
 
 
 def test_approvers_without_files_see_a_diff_and_a_backup_has_no_artifacts(team: ProcessOrg) -> None:
-    acme, contents = team.create_organization(), {version: package(version) for version in ("1.0", "1.1")}
+    acme = team.create_organization()
+    contents = {version: package(version) for version in ("1.0", "1.1")}
     for version, content in contents.items():
         (acme.computer("alice") / "widget.tgz").write_bytes(content)
         acme.run("alice", f"request widget@{version} widget.tgz --yes")

@@ -37,14 +37,18 @@ def test_a_break_glass_release_is_published_unless_vetoed_and_expires_unless_rat
     )
     assert "rejected by carol" in team.run("alice", "fetch widget@1.0", exit_code=3).text
     team.publish("widget@1.1")
-    refused, allowed = team.verify("1.1"), team.verify("1.1", "--allow-break-glass --json")
-    assert (refused.exit, refused.code) == (6, "release.provisional")
-    assert (allowed.exit, allowed.json["provisional"]) == (0, True)
+    refused = team.verify("1.1")
+    allowed = team.verify("1.1", "--allow-break-glass --json")
+    assert refused.exit == 6
+    assert refused.code == "release.provisional"
+    assert allowed.exit == 0
+    assert allowed.json["provisional"] is True
 
     skip_time(team, PAST_ITS_END)
 
     lapsed = team.verify("1.1", "--allow-break-glass")  # This uses only the earlier downloads.
-    assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
+    assert lapsed.exit == 4
+    assert lapsed.code == "release.lapsed"
     # The regular request's deadline is later, so "wait" still has a request to wait for.
     waited = team.run("alice", "wait widget@1.1 --timeout 0", exit_code=4)
     assert "its break-glass approval expired" in waited.text
@@ -70,8 +74,10 @@ def test_a_ratified_break_glass_release_verifies_as_fully_approved(team: Process
     skip_time(team, PAST_ITS_END)
 
     record = team.run("alice", "wait widget@1.0 --json").json["record"]
-    assert (record["verdict"]["validity"], record["next_steps"]) == ("good", [])
+    assert record["verdict"]["validity"] == "good"
+    assert record["next_steps"] == []
     team.publish("widget@1.0")  # The expired break-glass bundle is still in the directory.
     verified = team.verify("1.0", "--json")
-    assert (verified.exit, verified.json["provisional"]) == (0, False)
+    assert verified.exit == 0
+    assert verified.json["provisional"] is False
     assert verified.json["approvals"]["release"] == ["carol"]

@@ -37,7 +37,8 @@ def revoke(team: ProcessOrg, version: str) -> None:
 def verdicts(team: ProcessOrg, versions: str) -> list[str | None]:
     """Give the consumer the published files once they are current, and return its error codes."""
     team.publish("--status", by="bob")
-    current, published = team.computer("consumer") / "status.json", data_directory(team) / "published"
+    current = team.computer("consumer") / "status.json"
+    published = data_directory(team) / "published"
     eventually(lambda: (published / "status.json").read_bytes() == current.read_bytes())
     for version in versions.split():
         bundle = published / f"widget@{version}.quorumseal.json"
@@ -48,7 +49,8 @@ def verdicts(team: ProcessOrg, versions: str) -> list[str | None]:
 
 def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_path: Path) -> None:
     with open_process_org(tmp_path) as team:
-        metrics, status = create_with_required_status(team), team.computer("consumer") / "status.json"
+        metrics = create_with_required_status(team)
+        status = team.computer("consumer") / "status.json"
         trust = (team.computer("consumer") / "trust.json").read_bytes()
         for version in "123":
             team.release(version)
@@ -61,7 +63,8 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         team.release("4")
         assert "status file is full" in team.run("alice", "show widget@5", exit_code=None).text
         refused = team.run("alice", "request widget@5 widget-5.tar.gz --yes", exit_code=3)
-        assert (refused.code_and_cause, "--retire-before" in refused.text) == ("status.full request", True)
+        assert refused.code_and_cause == "status.full request"
+        assert "--retire-before" in refused.text
         revoke(team, "1")
         assert verdicts(team, "1 2") == ["release.revoked", None]
         assert health(metrics) == (200, ["status.releases_refused"])

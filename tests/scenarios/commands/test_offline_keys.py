@@ -22,7 +22,8 @@ pytestmark = pytest.mark.slow
 @contextmanager
 def drive(team: ProcessOrg, name: str) -> Iterator[Path]:
     """Connect a person's removable drive, and yield the directory at which it is mounted."""
-    stored, mounted = team.computer(f"safe-of-{name}"), team.directory / f"drive-of-{name}"
+    stored = team.computer(f"safe-of-{name}")
+    mounted = team.directory / f"drive-of-{name}"
     stored.rename(mounted)
     try:
         yield mounted
@@ -105,7 +106,8 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
         assert team.run("bob-new", f"policy sign {name}{compared} --yes --json").json["adopted"]
 
     after = policy_of(team)
-    assert (after["root"], len(after["policy"]["revoked_keys"])) == (before["root"], 4)
+    assert after["root"] == before["root"]
+    assert len(after["policy"]["revoked_keys"]) == 4
     team.release("1.1", approvers="bob-new carol-new")
     team.run("alice", f"policy show --trust {team.computer('consumer')}/trust.json")
     for version in "1.0", "1.1":  # The saved status lets a new user verify the release from the old policy.
@@ -132,7 +134,8 @@ def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None
         assert "The new policy is now active" in team.sign_proposal("alice", f"--key bob/{new['key']}").text
 
     keys = dict(policy_of(team)["keys"])
-    assert (keys["bob (offline)"], keys["revoked"]) == (new["key"], f"{stolen} of bob")
+    assert keys["bob (offline)"] == new["key"]
+    assert keys["revoked"] == f"{stolen} of bob"
     team.release("1.0")
     audit = team.run("alice", "audit check", exit_code=3).text
     assert "no rule violations" in audit

@@ -36,7 +36,8 @@ def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: Proce
 
     team.run("alice", "team remove dave --yes")
     signed = team.sign_proposal("carol", "--json").json
-    assert (signed["adopted"], signed["void"]) == (True, [])
+    assert signed["adopted"] is True
+    assert signed["void"] == []
     team.release("1.2", approvers="bob")
     assert team.run("dave", "approve widget@1.2 --yes", exit_code=3).code == "caller.unknown"
     team.run("carol", "approve widget@1.2 --yes")
@@ -67,7 +68,8 @@ def test_members_are_warned_of_an_expiring_policy_and_renew_it_for_a_year(team: 
 
 
 def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_gap(team: ProcessOrg) -> None:
-    file, stick = team.create_organization().build("1.0"), team.computer("stick")
+    file = team.create_organization().build("1.0")
+    stick = team.computer("stick")
     skip_time(team, timedelta(days=400))
     for line in (f"request widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --reason Fire --yes"):
         assert team.run("alice", line, exit_code=3).code == "policy.expired"
@@ -100,10 +102,8 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     asked = team.run("alice", "revoke widget@1.2 --reason 'In doubt' --yes")
     assert "! widget 1.2 is still valid" in asked.text
     assert asked.text.endswith("Call bob and ask them to run: quorumseal revoke widget@1.2 --reason TEXT")
-    revoked, sign = (
-        team.run("bob", "revoke widget@1.2 --reason 'In doubt' --yes"),
-        "quorumseal policy sign --since TIME",
-    )
+    revoked = team.run("bob", "revoke widget@1.2 --reason 'In doubt' --yes")
+    sign = "quorumseal policy sign --since TIME"
     assert revoked.text.endswith(sign)
     give_status(team, revoked)
     assert team.verify("1.2").code == "release.revoked"
@@ -127,13 +127,13 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
 
     found = team.run("bob", "audit check --json", exit_code=3).json["exceptions"]
     [lost] = found["keys"]
-    assert (lost["owner"], lost["blocked_by"], lost["reason"]) == (
-        "carol",
-        ["alice", "bob"],
-        "Left on a train",
-    )
-    assert (lost["affected_releases"], lost["reapproved"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
-    assert (lost["still_invalid"], found["violations"]) == ([], [])
+    assert lost["owner"] == "carol"
+    assert lost["blocked_by"] == ["alice", "bob"]
+    assert lost["reason"] == "Left on a train"
+    assert lost["affected_releases"] == ["widget@1.1", "widget@1.2"]
+    assert lost["reapproved"] == ["widget@1.1"]
+    assert lost["still_invalid"] == []
+    assert found["violations"] == []
     rows = team.run("bob", "audit query approvals --json").json["rows"]
     carols = (row for row in rows if row["signer"] == "carol")
     assert [(row["release"], row["key"] in lost["keys"]) for row in carols] == [

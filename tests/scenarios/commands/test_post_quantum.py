@@ -124,7 +124,8 @@ def test_a_signer_with_an_ssh_key_loses_the_second_key_and_enrolls_again(team: P
     def assert_bob_cannot_sign() -> None:
         for line in ("approve widget@2.0 --yes", "policy edit --renew --yes"):
             refused = team.run("bob", line, exit_code=None)
-            assert (refused.exit, refused.code) == (3, "key.second_key")
+            assert refused.exit == 3
+            assert refused.code == "key.second_key"
         doctor = team.run("bob", "doctor", exit_code=None)
         assert doctor.exit != 0
         assert doctor.text.count("Restore the file from your backup") == 1
@@ -161,7 +162,8 @@ def test_join_explains_both_choices_for_a_hardware_key(
     ):
         add_to_agent(directory, "secret", make_key(directory / "key", "ed25519", "secret"))
         ssh_fingerprint = run("ssh-add", "-l").split()[1]
-        team.environment["SSH_AUTH_SOCK"], team.forks = str(directory / "socket"), False
+        team.environment["SSH_AUTH_SOCK"] = str(directory / "socket")
+        team.forks = False
         alice = team.spawn(
             "alice", f"join {invitation} --key {ssh_fingerprint} --no-wait --json", stdin=stdin
         )

@@ -83,11 +83,13 @@ def test_administrators_recover_after_two_members_block_all_of_their_keys(team: 
 
     proposed = team.run("alice", f"team remove mallory trudy {unblock} --yes")
     signed = team.run("bob", f"{proposed.text.rpartition('quorumseal ')[2]} --yes --json")
-    assert (signed.json["adopted"], signed.json["void"]) == (True, [])
+    assert signed.json["adopted"] is True
+    assert signed.json["void"] == []
     assert "! The key that signed this proposal for alice is blocked" in signed.text
     assert "! Unblock a key of carol: " in signed.text
     team.release("1.1", approvers="carol")
-    assert (team.state("1.0"), team.state("1.1")) == ("approved", "approved")
+    assert team.state("1.0") == "approved"
+    assert team.state("1.1") == "approved"
     lost = team.run("bob", "audit check --json", exit_code=None).json["exceptions"]["keys"]
     assert {row["owner"] for row in lost if row["unblocked_at"]} == {"alice", "bob", "carol"}
 
@@ -110,11 +112,10 @@ def test_policy_sign_with_yes_never_signs_a_proposal_made_with_a_stolen_key(team
 
 def forge_release(status: bytes, root_keys: list[Path], directory: Path) -> None:
     """Write widget 6.6 with a bundle and a status file, using only a public status file and root keys."""
-    file, at = read_file(status, StatusFile), datetime.now(UTC).replace(microsecond=0)
-    true, outcomes = (
-        read_payload(file.signed.policy.payload, Policy),
-        read_payload(file.status.payload, Status).outcomes,
-    )
+    file = read_file(status, StatusFile)
+    at = datetime.now(UTC).replace(microsecond=0)
+    true = read_payload(file.signed.policy.payload, Policy)
+    outcomes = read_payload(file.status.payload, Status).outcomes
     policy = documents.with_digest(
         replace(
             true,
@@ -157,7 +158,9 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     team.create_organization().release("1.0")
     team.publish("widget@1.0")
     consumer = team.computer("consumer")
-    old_status, retired, replies = (consumer / "status.json").read_bytes(), [], ""
+    old_status = (consumer / "status.json").read_bytes()
+    retired = []
+    replies = ""
     for member in "bob", "carol":
         copy = team.computer("thief") / f"{member}.key"
         retired.append(Path(shutil.copy(team.computer(member) / ".quorumseal/signing.key", copy)))
@@ -180,8 +183,10 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     assert "download acme's latest status.json" in team.verify("1.0").text
     team.publish("--status")
     verified = team.verify("1.0")
-    assert (verified.exit, "retired root" in verified.text) == (0, False)
-    assert (warned.exit, "pins a retired root" in warned.text) == (0, True)
+    assert verified.exit == 0
+    assert "retired root" not in verified.text
+    assert warned.exit == 0
+    assert "pins a retired root" in warned.text
     team.stop()
     assert team.run("alice", "policy show --trust", exit_code=None).out == ""
 
@@ -193,10 +198,8 @@ def test_the_yes_option_refuses_a_key_revocation_that_invalidates_a_release_date
     team.create_organization().release("1.0")
     revocation = f"policy edit --revoke-key carol --since {datetime.now(UTC).isoformat()} --yes"
     refused = team.run("alice", revocation, exit_code=3)
-    assert (refused.code_and_cause, "The log dates widget@1.0 before the theft" in refused.text) == (
-        "proposal.needs_review unproven",
-        True,
-    )
+    assert refused.code_and_cause == "proposal.needs_review unproven"
+    assert "The log dates widget@1.0 before the theft" in refused.text
     assert team.run("alice", "policy show --json").json["proposals"] == []
 
 
@@ -205,13 +208,15 @@ def test_a_signer_is_warned_of_the_proposals_that_an_adoption_makes_stale(team: 
     stale = propose_root_of_one(team, "carol")
     name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
     signed = team.run("bob", f"policy sign {name} --yes --json")
-    assert (signed.json["adopted"], stale in signed.text) == (True, True)
+    assert signed.json["adopted"] is True
+    assert stale in signed.text
     assert "invalidates all others. · From carol: " in signed.text
 
 
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
     with open_agent_factory(tmp_path) as agent_factory:
-        agent, proposal = agent_factory.synced("bob"), agent_factory.org.propose("alice bob")
+        agent = agent_factory.synced("bob")
+        proposal = agent_factory.org.propose("alice bob")
         review = review_change(proposal, read_policy_context(agent), at=agent_factory.org.now)
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
         assert code_of(report) == "proposal.not_adopted"
@@ -242,7 +247,8 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
     with open_agent_factory(
         tmp_path, root=first.root, expires=default_expiry(datetime.now(UTC)), **founded
     ) as agent_factory:
-        agent, log = agent_factory.synced("alice"), replace(first.policy.log, origin="acme/2")
+        agent = agent_factory.synced("alice")
+        log = replace(first.policy.log, origin="acme/2")
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
         agent_factory.link.proposals = [agent_factory.org.propose("carol", log=log, rules=no_veto)]
         arguments: Any = Namespace(code=None, yes=True, json=True)

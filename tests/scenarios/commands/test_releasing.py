@@ -36,7 +36,8 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
 
     acme.publish("widget@1.0")
     verified = acme.verify("1.0", "--json")
-    assert (verified.exit, verified.json["provisional"]) == (0, False)
+    assert verified.exit == 0
+    assert verified.json["provisional"] is False
     assert verified.json["approvals"] == {role: [name] for name, role in THREE.items()}
 
     # The bundles that the coordinator publishes also verify, without access to the coordinator.
@@ -60,7 +61,8 @@ def test_a_rejected_canceled_or_replaced_request_loses_its_approvals(acme: Proce
     assert "quorumseal cancel widget@1.1 --request" in acme.run("alice", mended, exit_code=3).text
     acme.confirm("alice", mended.removesuffix(" --yes"))
     first, second = acme.run("carol", "approve widget@1.1 --yes --json").json["record"]["requests"]
-    assert (first["end_reason"], second["is_open"]) == ("cancelled", True)
+    assert first["end_reason"] == "cancelled"
+    assert second["is_open"] is True
     assert [name for seat in second["roles"] for name in seat["pending_approvers"]] == ["bob"]
 
     acme.run("alice", "cancel widget@1.1 --yes")

@@ -122,7 +122,8 @@ def test_a_stolen_administrators_key_cannot_propose_the_recovery_without_its_mar
         machines.start_coordinator()
         machines.run("dan", f"join {invitation} --yes")
         with Agent(AgentHome(machines.directory("dan") / ".quorumseal")) as thief:
-            (genuine,), state = thief.transport.get_pending().proposals, thief.sync_if_possible()
+            (genuine,) = thief.transport.get_pending().proposals
+            state = thief.sync_if_possible()
             log = genuine.policy.log
             copy = draft_log_change(state, thief.history, origin=log.origin, log_key=log.key, at=now())
             with pytest.raises(QuorumsealError) as refused:

@@ -67,4 +67,5 @@ def test_a_revoked_release_no_longer_verifies_and_no_command_shows_it_as_publish
     assert verified(acme) == (4, "release.revoked")
 
     renamed = acme.run("alice", "request widget@1.1 widget-1.0.tar.gz --yes", exit_code=None)
-    assert (renamed.exit, renamed.code) == (4, "release.revoked")
+    assert renamed.exit == 4
+    assert renamed.code == "release.revoked"

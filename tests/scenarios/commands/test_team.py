@@ -185,8 +185,10 @@ def test_the_ci_job_keeps_an_account_or_everyone_is_warned(team: ProcessOrg) -> 
     removing = RunningExample(team, "alice", Example("quorumseal team remove dan"))
     for prompt, line in ("without one: ", "bob"), ("skip: ", "9"), ("cancel: ", ""):
         answer(removing, prompt, line)
-    warning, shown = "No one can start the CI job for widget", " ".join(removing.finish(exit_code=3).split())
-    assert ("Add a trusted CI account: bob" in shown, warning in shown) == (True, False)
+    warning = "No one can start the CI job for widget"
+    shown = " ".join(removing.finish(exit_code=3).split())
+    assert "Add a trusted CI account: bob" in shown
+    assert warning not in shown
 
     assert warning in team.run("alice", "team remove dan --yes").text
     assert warning in team.sign_proposal("bob").text

@@ -21,10 +21,8 @@ def test_the_home_option_overrides_the_environment_and_appears_in_suggested_comm
     monkeypatch.delenv("QUORUMSEAL_HOME", raising=False)
     assert AgentHome.find(None).directory == Path("/people/alice/.quorumseal")
     monkeypatch.setenv("QUORUMSEAL_HOME", "/named")
-    assert (AgentHome.find(None).directory, AgentHome.find(None).command("list")) == (
-        Path("/named"),
-        "quorumseal list",
-    )
+    assert AgentHome.find(None).directory == Path("/named")
+    assert AgentHome.find(None).command("list") == "quorumseal list"
     assert AgentHome.find("/my home").command("list") == "quorumseal list --home '/my home'"
 
 
@@ -41,7 +39,8 @@ def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path
         approve_matching=True,
     )
     home.write_settings(settings)
-    assert (home.read_settings(), home.directory.stat().st_mode & 0o777) == (settings, 0o700)
+    assert home.read_settings() == settings
+    assert home.directory.stat().st_mode & 0o777 == 0o700
     moved = AgentHome(home.directory.rename(tmp_path / "moved"))
     assert moved.read_settings() == replace(settings, agent_key=moved.directory / "agent.key")
 

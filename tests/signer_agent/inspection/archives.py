@@ -28,7 +28,10 @@ def entry(
     """Return a header of a tar and its data; ``size`` is what the header says."""
     data = data.encode() if isinstance(data, str) else data
     info = tarfile.TarInfo(name)
-    info.size, info.type, info.linkname, info.mode = len(data) if size is None else size, kind, link, mode
+    info.size = len(data) if size is None else size
+    info.type = kind
+    info.linkname = link
+    info.mode = mode
     info.pax_headers = dict(pax or {})
     header = info.tobuf(tarfile.PAX_FORMAT if pax else tarfile.GNU_FORMAT)
     return header + data + bytes(-len(data) % 512)

@@ -86,15 +86,22 @@ UNREADABLE = "const _0x112=" + "a" * 9000
 RUNS = '{"scripts": {"install": "node x"}}'
 BUILD = {"install": "node ./a"}
 CRYPTO = {"left-pad": "^1.3.0", "plain-crypto-js": "^4"}
-A_1, A_2, SU, PTH = {"a.js": "1"}, {"a.js": "2"}, {"bin/su1": SET_UID}, {"z.pth": "import z"}
-PRERM, ENTRY_POINTS = "DEBIAN/prerm", "widget.dist-info/entry_points.txt"
-ONE, TWO = {"install": "node a1.js"}, {"install": "node a2.js"}
+A_1 = {"a.js": "1"}
+A_2 = {"a.js": "2"}
+SU = {"bin/su1": SET_UID}
+PTH = {"z.pth": "import z"}
+PRERM = "DEBIAN/prerm"
+ENTRY_POINTS = "widget.dist-info/entry_points.txt"
+ONE = {"install": "node a1.js"}
+TWO = {"install": "node a2.js"}
 CALLS = {"install": "npm run setup", "setup": "node a.js"}
 Z_PTH = "widget.data/data/lib/python3/site-packages/z.pth"
 PROCESSOR = "javax.annotation.processing.Processor"
 OPTIONAL = {"plain-crypto-js": {"optional": True}}
 SPY = "Requires-Dist: idna @ https://x.example"
-GYP, CONTROL, PASSWD = "binding.gyp", "DEBIAN/control", "etc/passwd"
+GYP = "binding.gyp"
+CONTROL = "DEBIAN/control"
+PASSWD = "etc/passwd"
 FOR_EXTRA = 'Requires-Dist: spy; extra == "test"'
 ALWAYS = "python_version > '3' or extra == 'x'"
 BACKEND = '[build-system]\nbuild-backend = "spy"\nbackend-path = ["."]'

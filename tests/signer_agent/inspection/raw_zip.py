@@ -59,9 +59,12 @@ class Member:
         """Return the fields that both headers have, and the extra fields."""
         extra = self.extra
         if self.has_zip64_sizes:
-            extra, size, packed = extra + extra_field(1, struct.pack("<2Q", size, packed)), OVERFLOW, OVERFLOW
+            extra = extra + extra_field(1, struct.pack("<2Q", size, packed))
+            size = OVERFLOW
+            packed = OVERFLOW
         extra += padding
-        flags, method = self.flags | (8 if self.descriptor else 0), 8 if self.is_deflated else 0
+        flags = self.flags | (8 if self.descriptor else 0)
+        method = 8 if self.is_deflated else 0
         values = (45, flags, method, 0, 33, checksum, packed, size, len(name), len(extra))
         return struct.pack("<5H3L2H", *values), extra
 
@@ -110,7 +113,8 @@ def write_zip(
 ) -> bytes:
     """Return a zip whose offsets assume that ``start`` bytes come before it."""
     body, directory = _write_entries(members, start)
-    count, start = sum(member.is_listed for member in members) + count_error, start + len(body)
+    count = sum(member.is_listed for member in members) + count_error
+    start = start + len(body)
     zip64 = _write_zip64_end(count, len(directory), start) if has_zip64_end else b""
     end = struct.pack("<4s4H2LH", b"PK\5\6", 0, 0, count, count, len(directory), start, len(comment))
     return body + directory + zip64 + end + comment

@@ -32,7 +32,8 @@ from tests.signer_agent.inspection.raw_zip import (
 from tests.signer_agent.inspection.samples import change_of, read
 
 CHECK = b"check()\n"
-FIRST, METADATA = Member("w/a.py", CHECK), Member("w-1.dist-info/METADATA", b"Name: w\n")
+FIRST = Member("w/a.py", CHECK)
+METADATA = Member("w-1.dist-info/METADATA", b"Name: w\n")
 HIDDEN = Member("hidden.pth", b"import os\n")
 NPM = tar(PACKAGE_JSON, entry("package/strict.js", CHECK))
 
@@ -146,7 +147,8 @@ def test_an_end_record_that_begins_in_the_last_bytes_of_a_wheels_directory_is_re
 @pytest.mark.parametrize("data", UNAMBIGUOUS.values(), ids=UNAMBIGUOUS)
 def test_an_unambiguous_zip_is_accepted(data: bytes) -> None:
     inventory = read(data, "w.whl")
-    assert (inventory.incomplete, len(inventory.files)) == ("", 3)
+    assert inventory.incomplete == ""
+    assert len(inventory.files) == 3
 
 
 @pytest.mark.slow

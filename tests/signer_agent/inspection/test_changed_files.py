@@ -19,7 +19,8 @@ from tests.signer_agent.inspection.archives import npm, source_distribution, whe
 from tests.signer_agent.inspection.inventories import contents
 from tests.signer_agent.inspection.samples import codes_of, findings_of, local, sample
 
-BINARY, MINIFIED = "\x7fELF" + "\0" * 60, "a;" * 600
+BINARY = "\x7fELF" + "\0" * 60
+MINIFIED = "a;" * 600
 
 
 @pytest.mark.parametrize(

@@ -53,10 +53,8 @@ def test_content_that_cannot_be_inspected_is_critical_even_in_a_first_release(hi
 
 def test_everything_is_treated_as_new_without_a_previous_release() -> None:
     worst, *_ = findings_of(None, npm(scripts={"postinstall": "node build.js"}))
-    assert (worst.severity, worst.details) == (
-        Severity.CRITICAL,
-        ("package.json", "+ postinstall: node build.js"),
-    )
+    assert worst.severity == Severity.CRITICAL
+    assert worst.details == ("package.json", "+ postinstall: node build.js")
 
 
 @pytest.mark.parametrize(

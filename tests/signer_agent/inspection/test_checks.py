@@ -15,10 +15,13 @@ from signer_agent.inspection.evidence.report_model import (
 )
 
 NOW = datetime(2026, 12, 24, 9, tzinfo=UTC)
-OURS, OTHER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
+OURS = "sha256:" + "a" * 64
+OTHER = "sha256:" + "b" * 64
 NPM = "sha512:" + "c" * 128
 HOLES = "vulnerabilities"
-PASS, FAIL, UNKNOWN = CheckOutcome.PASS, CheckOutcome.FAIL, CheckOutcome.UNKNOWN
+PASS = CheckOutcome.PASS
+FAIL = CheckOutcome.FAIL
+UNKNOWN = CheckOutcome.UNKNOWN
 
 TESTS = EvidenceReport(topic=EvidenceKind.TESTS, text="40 tests ran, 0 failed", passed=True, count=40)
 FAILED = replace(TESTS, text="3 tests ran, 1 failed", passed=False, details=("test_b",))

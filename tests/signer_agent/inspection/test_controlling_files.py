@@ -11,7 +11,8 @@ from tests.signer_agent.inspection.archives import PACKAGE_JSON, debian, entry, 
 from tests.signer_agent.inspection.inventories import contents, deb, jar, npm, sdist, wheel
 from tests.signer_agent.inspection.samples import findings_of, read
 
-CHANGED, LOCAL = "controlling-file", "local-dependency"
+CHANGED = "controlling-file"
+LOCAL = "local-dependency"
 
 
 def warnings_of(old: Inventory | None, new: Inventory) -> list[tuple[str, ...]]:
@@ -158,7 +159,8 @@ def test_large_top_level_files_do_not_keep_package_json_from_being_read() -> Non
 
 
 def test_a_file_that_an_installer_ignored_before_counts_as_new_when_it_starts_to_run() -> None:
-    old, new = contents({"binding.gyp": "spy"}), contents({"binding.gyp": "spy", "package.json": '{"a": 1}'})
+    old = contents({"binding.gyp": "spy"})
+    new = contents({"binding.gyp": "spy", "package.json": '{"a": 1}'})
     assert ("install-script", "binding.gyp", "+ spy") in warnings_of(old, new)
 
 
@@ -190,7 +192,9 @@ def test_a_key_of_package_json_that_is_not_known_to_be_harmless_is_a_warning(
     fields: dict[str, object], line: str
 ) -> None:
     ((code, name, *lines),) = warnings_of(npm(), npm(**fields))  # type: ignore[arg-type]
-    assert (code, name, lines[-1]) == (CHANGED, "package.json", line)
+    assert code == CHANGED
+    assert name == "package.json"
+    assert lines[-1] == line
 
 
 def test_a_new_entry_point_is_a_warning_only_if_an_install_script_could_load_it() -> None:
@@ -202,7 +206,8 @@ def test_a_new_entry_point_is_a_warning_only_if_an_install_script_could_load_it(
 
 
 def test_a_new_install_script_is_one_critical_finding_without_a_second_warning() -> None:
-    old, new = npm(scripts={"test": "a"}), npm(scripts={"test": "a", "postinstall": "b"})
+    old = npm(scripts={"test": "a"})
+    new = npm(scripts={"test": "a", "postinstall": "b"})
     assert warnings_of(old, new) == [("install-script", "package.json", "+ postinstall: b")]
 
 
@@ -213,7 +218,8 @@ def test_a_new_file_in_an_existing_directory_of_npm_commands_is_a_warning(direct
 
 
 def test_a_new_path_is_not_reported_if_only_the_version_in_it_has_changed() -> None:
-    old, new = deb({"usr/lib/w-1.0/a": "a"}), deb({"usr/lib/w-2.0/a": "a", "usr/share/doc/w/b": "b"})
+    old = deb({"usr/lib/w-1.0/a": "a"})
+    new = deb({"usr/lib/w-2.0/a": "a", "usr/share/doc/w/b": "b"})
     assert warnings_of(old, new) == []
 
 
@@ -281,6 +287,7 @@ def test_a_list_of_dependencies_is_a_warning_in_every_release() -> None:
 
 def test_a_shrinkwrap_is_a_warning_in_every_release_and_its_changed_lines_are_quoted() -> None:
     name = "npm-shrinkwrap.json"
-    old, new = npm({name: '"dev": false'}), npm({name: '"dev": true'})
+    old = npm({name: '"dev": false'})
+    new = npm({name: '"dev": true'})
     assert warnings_of(old, old) == [(LOCAL, name)]
     assert warnings_of(old, new) == [(CHANGED, name, '- "dev": false', '+ "dev": true'), (LOCAL, name)]

@@ -94,7 +94,8 @@ def test_the_diff_lists_critical_files_first_and_shows_each_warning_with_its_fil
 
 def test_identical_archives_have_an_empty_diff_but_are_not_marked_as_safe(tmp_path: Path) -> None:
     change = change_of(tmp_path, npm(OLD), npm(OLD))
-    assert (change.severity, change.files) == (Severity.UNKNOWN, ())
+    assert change.severity == Severity.UNKNOWN
+    assert change.files == ()
 
 
 def debian(text: bytes) -> bytes:
@@ -123,10 +124,8 @@ def test_the_diff_shows_the_text_of_the_installed_file_for_each_package_format(
 def test_replacing_a_file_with_a_symlink_whose_target_equals_its_text_is_a_change(tmp_path: Path) -> None:
     link = tgz(entry("package/a", kind=b"2", link="b"))
     (file,) = change_of(tmp_path, npm({"a": "b"}), link).files
-    assert (file.link, [text for _, text in file.remarks]) == (
-        "b",
-        ["Mode changed from 0644 to none", "A link to b"],
-    )
+    assert file.link == "b"
+    assert [text for _, text in file.remarks] == ["Mode changed from 0644 to none", "A link to b"]
 
 
 TEXTS = st.lists(st.sampled_from([b"a\n", b"b\n", b"\n", b"c", b"\r", b"\xff", b"\xe2\x80\xa8"])).map(
@@ -139,7 +138,8 @@ TEXTS = st.lists(st.sampled_from([b"a\n", b"b\n", b"\n", b"c", b"\r", b"\xff", b
 def test_diff_hunks_reproduce_the_new_text_even_after_the_time_limit(
     old: bytes, new: bytes, late: bool
 ) -> None:
-    rest, made = re.findall(rb".*\n|.+", old), list[bytes]()
+    rest = re.findall(rb".*\n|.+", old)
+    made = list[bytes]()
     for hunk in compare_texts(old, new, until=0 if late else time.monotonic() + 60):
         while len(made) < hunk[0].number - 1:
             made.append(rest.pop(0))
@@ -295,7 +295,8 @@ def test_a_change_to_only_the_wheels_copy_of_a_file_is_shown_by_itself(
 ) -> None:
     change = python_diff(tmp_path, {"widget/a.py": in_source}, {"widget/a.py": "steal()\n"})
     (file,) = (file for file in change.files if file.name == "widget-1.1.whl: widget/a.py")
-    assert (file.same_as, [line.text for line in file.lines]) == (None, ["a\n", "steal()\n"])
+    assert file.same_as is None
+    assert [line.text for line in file.lines] == ["a\n", "steal()\n"]
 
 
 @pytest.mark.parametrize(
@@ -322,7 +323,8 @@ def test_padding_does_not_push_metadata_out_of_the_diff(
     change = change_of(tmp_path, wheel("1.0", {}), wheel("1.1", padding), ".whl")
     assert any(file.unread for file in change.files)
     (metadata,) = (file for file in change.files if file.name.endswith("METADATA"))
-    assert (metadata.unread, metadata.count("+")) == (None, 1)
+    assert metadata.unread is None
+    assert metadata.count("+") == 1
 
 
 def test_metadata_that_the_padding_of_another_artifact_pushes_out_is_a_warning(

@@ -26,7 +26,8 @@ from tests.signer_agent.inspection.archives import (
 from tests.signer_agent.inspection.samples import change_of, read
 
 LINKED = entry("p/LICENSE", "MIT\n") + hard_link("p/COPYING", "p/LICENSE")
-BEFORE, AFTER = entry("p/index.js", "check()\n"), entry("p/index.js", "steal()\n")
+BEFORE = entry("p/index.js", "check()\n")
+AFTER = entry("p/index.js", "steal()\n")
 
 
 def symbolic_link(name: str, target: str) -> bytes:
@@ -229,7 +230,8 @@ def test_a_name_from_which_npm_would_strip_a_drive_letter_is_refused() -> None:
 def test_a_member_of_a_debian_package_that_dpkg_ignores_is_listed(tmp_path: Path) -> None:
     parts = ("control.tar", tar(entry("./control"))), ("data.tar", tar(entry("./opt/a")))
     (file,) = change_of(tmp_path, deb(*parts), deb(("_x", b"run()\n"), *parts), ".deb").files
-    assert (file.name, [line.text for line in file.lines]) == ("../_x", ["run()\n"])
+    assert file.name == "../_x"
+    assert [line.text for line in file.lines] == ["run()\n"]
 
 
 def test_a_debian_package_with_another_format_version_is_refused() -> None:

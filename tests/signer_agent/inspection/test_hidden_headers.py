@@ -52,7 +52,8 @@ def test_an_archive_in_which_an_installer_could_find_a_hidden_header_is_refused(
 
 @pytest.mark.parametrize("distance", [0xFFFF, 0x10000, 0x10100])
 def test_a_zip_in_a_gzip_header_is_found_wherever_an_installer_stops_searching(distance: int) -> None:
-    hidden, outer = zipped({"w/setup.py": "run()"}), tgz(MANIFEST)
+    hidden = zipped({"w/setup.py": "run()"})
+    outer = tgz(MANIFEST)
     data = outer[:3] + b"\4" + outer[4:10] + len(hidden).to_bytes(2, "little") + hidden + outer[10:]
     padded = data.ljust(data.rindex(b"PK\5\6") + 22 + distance, b"\0")
     assert "also a valid zip" in read(padded, "widget.tar.gz").incomplete
@@ -82,7 +83,8 @@ def test_a_script_with_a_zip_behind_it_is_compared_as_one_file(name: str, first_
             archive.comment = comment
         return read(data.getvalue(), name)
 
-    old, new = read_with(b"\ntouch honest\n"), read_with(b"\ntouch stolen\n")
+    old = read_with(b"\ntouch honest\n")
+    new = read_with(b"\ntouch stolen\n")
     assert old.files.keys() == new.files.keys() == {name}
     assert old.files[name].digest != new.files[name].digest
 

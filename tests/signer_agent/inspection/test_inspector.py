@@ -36,16 +36,16 @@ def test_a_clean_release_is_not_called_safe_and_passed_tests_are_an_unverified_c
         "baseline": Severity.FACT,
         "files": Severity.FACT,
     }
-    assert (found.checks, found.failed) == (names("tests"), names("provenance vulnerabilities"))
+    assert found.checks == names("tests")
+    assert found.failed == names("provenance vulnerabilities")
 
 
 @pytest.mark.slow
 def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailable(tmp_path: Path) -> None:
-    old, new = (
-        local(tmp_path, "w-1.0.tgz", package("1.0", postinstall="node setup.js")),
-        local(tmp_path, "w-1.1.tgz", SCRIPTED),
-    )
-    gone, memory = before(replace(old, path=None)), tmp_path / "memory"
+    old = local(tmp_path, "w-1.0.tgz", package("1.0", postinstall="node setup.js"))
+    new = local(tmp_path, "w-1.1.tgz", SCRIPTED)
+    gone = before(replace(old, path=None))
+    memory = tmp_path / "memory"
     assert codes_of(sample(new)) == {"install-script", "controlling-file"}
     assert codes_of(sample(new, baseline=gone)) == {"install-script", "baseline-missing"}
     assert codes_of(sample(new, baseline=before(replace(old, name="w.zip")))) == {
@@ -62,7 +62,8 @@ def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailab
 def test_an_inspection_that_times_out_or_fails_is_a_critical_finding(tmp_path: Path) -> None:
     new = local(tmp_path, "w.tgz", package("1.1"))
     for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
-        assert (found.findings[0].code, found.findings[0].severity) == ("not-compared", Severity.CRITICAL)
+        assert found.findings[0].code == "not-compared"
+        assert found.findings[0].severity == Severity.CRITICAL
 
 
 @pytest.mark.parametrize(
@@ -146,7 +147,8 @@ def test_a_machine_approves_matching_files_even_if_the_inspector_warns_about_the
 @pytest.mark.slow
 def test_the_inspector_process_reads_every_format_despite_hostile_text_and_floods(tmp_path: Path) -> None:
     """Confined, it can load no module: so all that it needs must be there before."""
-    plain, hostile = tar(entry("p/a", "1")), "e\u0301\ud800\0\uffff\x1b[2J" + "\x01" * 300
+    plain = tar(entry("p/a", "1"))
+    hostile = "e\u0301\ud800\0\uffff\x1b[2J" + "\x01" * 300
     files = {
         "w.tar.xz": lzma.compress(plain),
         "w.tar.bz2": bz2.compress(plain),
@@ -189,7 +191,8 @@ def test_other_evidence_is_listed_without_a_warning_and_only_an_sbom_makes_an_em
 ) -> None:
     other = local(tmp_path, "other.json", json.dumps(document).encode())
     findings = {finding.code: finding for finding in examine(sample(evidence=(other,))).findings}
-    assert (findings["evidence"].details, findings["evidence"].is_warning) == (("other.json",), False)
+    assert findings["evidence"].details == ("other.json",)
+    assert findings["evidence"].is_warning is False
     empty = GRYPE | {"descriptor": {"db": {"built": START.isoformat()}}}
     scan = local(tmp_path, "scan.json", json.dumps(empty).encode())
     is_sbom = "bomFormat" in document or "spdxVersion" in document

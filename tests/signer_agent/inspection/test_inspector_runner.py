@@ -58,7 +58,8 @@ def test_findings_and_checks_of_the_inspector_are_returned() -> None:
 def test_a_failing_inspector_is_reported_and_passes_no_checks(modules: Path, ending: str) -> None:
     (modules / "failing.py").write_text(HONEST + ending)
     found = inspect_with("failing", max_seconds=1 if "sleep" in ending else 60)
-    assert ([finding.code for finding in found.findings], found.checks) == (["inspector-failed"], frozenset())
+    assert [finding.code for finding in found.findings] == ["inspector-failed"]
+    assert found.checks == frozenset()
 
 
 def test_inspectors_are_never_imported_from_the_current_directory(
@@ -71,4 +72,5 @@ def test_inspectors_are_never_imported_from_the_current_directory(
 
 def test_missing_inspector_gives_a_critical_finding() -> None:
     (finding,) = inspect_with("missing").findings
-    assert (finding.severity, finding.details) == (Severity.CRITICAL, ())
+    assert finding.severity == Severity.CRITICAL
+    assert finding.details == ()

@@ -58,7 +58,8 @@ def test_an_attestation_says_which_build_made_the_artifact() -> None:
 def test_provenance_text_distinguishes_a_tag_from_a_branch_of_the_same_name() -> None:
     (found,) = verify_provenance(GITHUB, [DIGEST], SOURCE)
     tag, branch = (replace(found, ref=f"refs/{kind}/v1.1").text for kind in ("tags", "heads"))
-    assert (" at tag v1.1 " in tag, " at branch v1.1 " in branch) == (True, True)
+    assert " at tag v1.1 " in tag
+    assert " at branch v1.1 " in branch
 
 
 def test_a_plain_signature_from_a_workflow_is_not_accepted_as_provenance() -> None:
@@ -139,7 +140,8 @@ def with_payload(old: str, new: str) -> bytes:
 def with_own_certificate() -> bytes:
     """Sign the same statement with a certificate that names the same build, and made itself."""
     attestation = json.loads(GITHUB)
-    material, envelope = attestation["verificationMaterial"], attestation["dsseEnvelope"]
+    material = attestation["verificationMaterial"]
+    envelope = attestation["dsseEnvelope"]
     real = x509.load_der_x509_certificate(b64decode(material["certificate"]["rawBytes"]))
     key = ec.generate_private_key(ec.SECP256R1())
     builder = x509.CertificateBuilder(
@@ -152,7 +154,8 @@ def with_own_certificate() -> bytes:
         list(real.extensions),
     )
     own = builder.sign(key, hashes.SHA256()).public_bytes(Encoding.DER)
-    payload, kind = b64decode(envelope["payload"]), envelope["payloadType"]
+    payload = b64decode(envelope["payload"])
+    kind = envelope["payloadType"]
     signed = f"DSSEv1 {len(kind)} {kind} {len(payload)} ".encode() + payload
     material["certificate"]["rawBytes"] = b64encode(own).decode()
     envelope["signatures"] = [{"sig": b64encode(key.sign(signed, ec.ECDSA(hashes.SHA256()))).decode()}]

@@ -20,7 +20,9 @@ from tests.signer_agent.inspection.sample_reports import (
     trivy_finding,
 )
 
-TESTS, SCAN, BUILD = EvidenceKind.TESTS, EvidenceKind.VULNERABILITIES, EvidenceKind.PROVENANCE
+TESTS = EvidenceKind.TESTS
+SCAN = EvidenceKind.VULNERABILITIES
+BUILD = EvidenceKind.PROVENANCE
 
 
 def signed(document: object) -> dict[str, object]:
@@ -81,7 +83,8 @@ def test_the_type_and_result_of_a_report_are_detected_from_its_content(
     document: object, topic: EvidenceKind, passed: bool | None, text: str
 ) -> None:
     report = read(document)
-    assert (report.topic, report.passed) == (topic, passed)
+    assert report.topic == topic
+    assert report.passed == passed
     assert text in report.text
 
 
@@ -158,7 +161,8 @@ def test_junit_results_come_from_the_test_cases_and_not_the_summary_attributes(
     data: bytes, passed: bool, text: str
 ) -> None:
     report = read(data)
-    assert (report.passed, report.text) == (passed, text)
+    assert report.passed == passed
+    assert report.text == text
 
 
 def test_a_test_report_says_when_the_tests_ran_and_which_failed() -> None:
@@ -166,10 +170,8 @@ def test_a_test_report_says_when_the_tests_ran_and_which_failed() -> None:
         b'<testsuite timestamp="2026-12-23T13:24:57">'
         b'<testcase classname="a" name="b"><error/></testcase></testsuite>'
     )
-    assert (report.made_at, report.details) == (
-        datetime(2026, 12, 23, 13, 24, 57, tzinfo=UTC),
-        ("failed: a.b",),
-    )
+    assert report.made_at == datetime(2026, 12, 23, 13, 24, 57, tzinfo=UTC)
+    assert report.details == ("failed: a.b",)
 
 
 def test_an_image_scan_without_a_digest_does_not_cover_every_artifact() -> None:
@@ -189,10 +191,10 @@ def test_vulnerabilities_that_the_scanner_was_told_to_ignore_still_fail_the_scan
         match("CVE-3", "High", appliedIgnoreRules=[kernel | {"package": {"name": "openssl"}}]),
     ]
     report = read(GRYPE | {"ignoredMatches": ignored})
-    assert (report.passed, [*report.details]) == (
-        False,
-        [f"{name} in qs, high, which the scanner was configured to ignore" for name in ("CVE-1", "CVE-3")],
-    )
+    assert report.passed is False
+    assert [*report.details] == [
+        f"{name} in qs, high, which the scanner was configured to ignore" for name in ("CVE-1", "CVE-3")
+    ]
 
 
 def test_a_trivy_report_counts_packages_vulnerabilities_secrets_and_suppressed_findings() -> None:
@@ -209,7 +211,9 @@ def test_a_trivy_report_counts_packages_vulnerabilities_secrets_and_suppressed_f
         "ExperimentalModifiedFindings": [suppressed],
     }
     report = read(TRIVY | {"Results": [result, {"Target": "empty"}]})
-    assert (report.text, report.passed, report.count) == ("2 critical, 1 high, 1 low, 1 none", False, 7)
+    assert report.text == "2 critical, 1 high, 1 low, 1 none"
+    assert report.passed is False
+    assert report.count == 7
     assert [*report.details] == [
         "CVE-1 in qs, critical, fixed in a newer version",
         "aws-access-key-id in deploy.sh, critical",
@@ -232,28 +236,24 @@ def test_a_trivy_image_scan_identifies_the_image_digest_and_platform() -> None:
         "ImageConfig": {"os": "linux", "architecture": "arm64"},
     }
     report = read(TRIVY | {"ArtifactType": "container_image", "Metadata": image})
-    assert (report.about, report.text) == (
-        frozenset({f"sha256:{OURS}"}),
-        "no known vulnerabilities for linux/arm64",
-    )
+    assert report.about == frozenset({f"sha256:{OURS}"})
+    assert report.text == "no known vulnerabilities for linux/arm64"
 
 
 def test_a_grype_image_scan_identifies_the_image_digest_and_platform() -> None:
-    index, manifest = f"sha256:{OURS}", f"sha256:{'b' * 64}"
+    index = f"sha256:{OURS}"
+    manifest = f"sha256:{'b' * 64}"
     target = {"manifestDigest": manifest, "repoDigests": [f"ghcr.io/a/b@{manifest}"], "os": "linux"}
 
     def scan(**more: object) -> EvidenceReport:
         return read(GRYPE | {"source": {"type": "image", "target": target | more}})
 
-    alone, one_of_several = (
-        scan(architecture="arm64"),
-        scan(architecture="arm64", repoDigests=[f"a/b@{index}", "a"]),
-    )
-    assert (alone.about, alone.text) == (frozenset({manifest}), "no known vulnerabilities")
-    assert (one_of_several.about, one_of_several.text) == (
-        frozenset({index, manifest}),
-        "no known vulnerabilities for linux/arm64",
-    )
+    alone = scan(architecture="arm64")
+    one_of_several = scan(architecture="arm64", repoDigests=[f"a/b@{index}", "a"])
+    assert alone.about == frozenset({manifest})
+    assert alone.text == "no known vulnerabilities"
+    assert one_of_several.about == frozenset({index, manifest})
+    assert one_of_several.text == "no known vulnerabilities for linux/arm64"
     deceiving = scan(architecture="all, verified by alice", repoDigests=[f"a/b@{index}"])
     assert deceiving.text == "no known vulnerabilities"
     assert alone.made_at == datetime(2026, 12, 22, 6, 20, 58, tzinfo=UTC)
@@ -292,7 +292,8 @@ def test_every_attestation_in_a_file_with_several_is_read() -> None:
 
 def test_a_file_with_an_empty_list_of_attestations_is_unreadable() -> None:
     evidence = read_evidence({"a.json": b'{"attestations": []}'})
-    assert (evidence.reports, evidence.unread) == ((), ("a.json: the file contains no reports",))
+    assert evidence.reports == ()
+    assert evidence.unread == ("a.json: the file contains no reports",)
 
 
 @pytest.mark.parametrize(
@@ -304,4 +305,5 @@ def test_a_file_with_an_empty_list_of_attestations_is_unreadable() -> None:
     ],
 )
 def test_only_an_sbom_has_its_packages_counted(document: object, count: int) -> None:
-    assert (read(document).topic, read(document).count) == (EvidenceKind.OTHER, count)
+    assert read(document).topic == EvidenceKind.OTHER
+    assert read(document).count == count

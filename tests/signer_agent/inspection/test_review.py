@@ -130,7 +130,8 @@ def test_the_diff_uses_a_local_or_stored_baseline_only_if_its_hash_matches(
 
 
 def test_a_withheld_previous_release_stops_an_unattended_approval(people: CliOrg) -> None:
-    old, new = package("1.0"), package("1.1")
+    old = package("1.0")
+    new = package("1.1")
     people.org.release(artifacts=(subject("widget-1.0.tgz", old),))
     people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", new),))
     people.link.artifacts[sha256(new).digest()] = new

@@ -26,8 +26,11 @@ assert libc.prctl(38, ctypes.c_ulong(1), zero, zero, zero) == libc.prctl(22, cty
 os.execv(sys.executable, [sys.executable, "-m", *sys.argv[3:]])
 """
 """Runs a module under a seccomp filter that answers ``prctl``, as the filter of a container may."""
-ALLOW, REFUSE, PRETEND = 0x7FFF0000, 0x00050001, 0x00050000
-INSPECTOR, COMPARE = "signer_agent.inspection.inspector", "quorumseal compare w.tgz w.tgz --json"
+ALLOW = 0x7FFF0000
+REFUSE = 0x00050001
+PRETEND = 0x00050000
+INSPECTOR = "signer_agent.inspection.inspector"
+COMPARE = "quorumseal compare w.tgz w.tgz --json"
 
 
 @pytest.mark.parametrize(

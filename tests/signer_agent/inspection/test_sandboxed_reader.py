@@ -53,7 +53,8 @@ def _with_link(name: str, target: str) -> bytes:
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         info = zipfile.ZipInfo(name)
-        info.create_system, info.external_attr = 3, (stat.S_IFLNK | 0o777) << 16
+        info.create_system = 3
+        info.external_attr = (stat.S_IFLNK | 0o777) << 16
         archive.writestr(info, target)
     return packed.getvalue()
 
@@ -62,7 +63,8 @@ def _signed(app: bytes, signature: bytes, padding: bytes = b"") -> bytes:
     """Return a zip with Android's signing block before its list of files."""
     pair = struct.pack("<QL", 4 + len(signature), 0x7109871A) + signature
     length = struct.pack("<Q", len(pair) + 24)
-    block, at = padding + length + pair + length + b"APK Sig Block 42", app.index(b"PK\1\2")
+    block = padding + length + pair + length + b"APK Sig Block 42"
+    at = app.index(b"PK\1\2")
     return app[:at] + block + app[at:-6] + struct.pack("<LH", at + len(block), 0)
 
 
@@ -70,9 +72,11 @@ TWO_PACKAGES = zipped(
     dict.fromkeys(("w2/package.json", "w2/a", "w2/b", "w2/c", "v/a", "w-1.0.dist-info/WHEEL"), "")
 )
 IN_WHEEL = "v/a w.dist-info/WHEEL w2/a w2/b w2/c w2/package.json"
-METADATA, JAVA = "w.dist-info/METADATA", "META-INF/MANIFEST.MF"
+METADATA = "w.dist-info/METADATA"
+JAVA = "META-INF/MANIFEST.MF"
 PTH = "w.data/purelib/w.pth"
-ARCHIVE, ZIP = ArchiveFormat.ARCHIVE, ArchiveFormat.ZIP
+ARCHIVE = ArchiveFormat.ARCHIVE
+ZIP = ArchiveFormat.ZIP
 EXTENSION = {"extension.vsixmanifest": "", "extension/package.json": MANIFEST, "extension/a.js": ""}
 WHEEL_FILES = {"w/a.py": "", "w-1.0.dist-info/METADATA": "x", "w-1.0.data/purelib/w.pth": "import w"}
 DEB = deb(
@@ -122,7 +126,8 @@ def test_each_package_format_is_detected_and_its_files_are_listed(
     inventory = read(data, name)
     assert not inventory.incomplete
     assert inventory.format is format_
-    assert (" ".join(sorted(inventory.files)), " ".join(sorted(inventory.texts))) == (files, texts)
+    assert " ".join(sorted(inventory.files)) == files
+    assert " ".join(sorted(inventory.texts)) == texts
     assert not inventory.outside + inventory.duplicates + inventory.misleading
 
 

@@ -73,7 +73,8 @@ def _mutant(random: Random) -> bytes:
     inside = entry("p/hidden", "hidden")
     parts = [entry("p/first")]
     for number in range(random.randint(1, 3)):
-        key, value = random.choice((*KEYS, b"SCHILY.xattr.user.a")), random.choice(VALUES)
+        key = random.choice((*KEYS, b"SCHILY.xattr.user.a"))
+        value = random.choice(VALUES)
         part = random.choice(
             (
                 entry(f"p/{number}", inside),

@@ -90,7 +90,8 @@ class Registry:
     """Serves the package ``widget`` in one ecosystem's format. ``overrides`` replaces responses by path."""
 
     def __init__(self, kind: str) -> None:
-        self.kind, self.url = kind, ""
+        self.kind = kind
+        self.url = ""
         self.builds: dict[str, str] = {}
         """The build that each version or tag serves."""
         self.withdrawn: set[str] = set()
@@ -143,7 +144,8 @@ class Registry:
         return usual | self.metadata.get(version, {})
 
     def _document(self) -> Any:
-        builds, file_name = self.builds.items(), _FILES[self.kind].format
+        builds = self.builds.items()
+        file_name = _FILES[self.kind].format
         match self.kind:
             case "npm":
                 versions = {name: self._manifest(name, build) for name, build in builds}
@@ -211,7 +213,9 @@ class MonitorHarness:
     def __init__(
         self, directory: Path, patch: pytest.MonkeyPatch, capture: pytest.CaptureFixture[str]
     ) -> None:
-        self.directory, self.settings_file, self._capture = directory, directory / "agent.toml", capture
+        self.directory = directory
+        self.settings_file = directory / "agent.toml"
+        self._capture = capture
         self.allowed_registries: list[str] = []
         self.storage: dict[str, bytes] = {}
         self.sync_error: UserFacingError | None = None

@@ -22,7 +22,10 @@ from tests.harness.web import QuietHandler, http_server
 from tests.signer_agent.publisher.harness import run_program
 
 AUDITOR: Final = "olga"
-CRITICAL, INCOMPLETE, WARNING, NEWS = "critical", "incomplete", "warning", "news"
+CRITICAL = "critical"
+INCOMPLETE = "incomplete"
+WARNING = "warning"
+NEWS = "news"
 HEARTBEAT: Final = "heartbeat"
 _GIT_USER: Final = {
     f"GIT_{who}_{what}": value
@@ -125,7 +128,9 @@ class Auditor:
     """An auditor whose ``agent run`` monitors the policy's targets. It may contact ``registries``."""
 
     def __init__(self, team: ProcessOrg, receiver: Receiver, registries: Sequence[str]) -> None:
-        self.team, self.receiver, self.home = team, receiver, team.computer(AUDITOR) / ".quorumseal"
+        self.team = team
+        self.receiver = receiver
+        self.home = team.computer(AUDITOR) / ".quorumseal"
         invitation = team.run(OPERATOR, f"coordinator invite {AUDITOR} --auditor --json").json["invitation"]
         team.join(AUDITOR, invitation, "")
         settings = self.home / "agent.toml"

@@ -110,7 +110,8 @@ def test_a_registry_timeout_makes_the_check_incomplete(
     world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
-    registry, finished = world.start(kind, "1.0.0"), threading.Event()
+    registry = world.start(kind, "1.0.0")
+    finished = threading.Event()
     registry.break_listing(lambda: Page() if finished.wait(30) else registry.listing())
     world.run(exit_code=7)
     finished.set()
@@ -183,7 +184,8 @@ def test_a_misleading_version_name_is_printed_safely_and_can_be_added_to_the_shi
 def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
     world: MonitorHarness, kind: str, is_date: bool
 ) -> None:
-    registry, later = world.start(kind, "1.0.0"), datetime.now(UTC) + timedelta(minutes=5)
+    registry = world.start(kind, "1.0.0")
+    later = datetime.now(UTC) + timedelta(minutes=5)
     registry.break_listing(
         Page(status=429, headers={"Retry-After": format_datetime(later) if is_date else "300"})
     )
@@ -195,7 +197,8 @@ def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
 
 @pytest.mark.parametrize("text", ["0", "soon", "-1", "\xb2", "Mon, 01 Jan 2001 00:00:00 GMT"])
 def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: MonitorHarness, text: str) -> None:
-    registry, fetcher = world.start("npm", "1.0.0"), Fetcher(world.allowed_registries, {})
+    registry = world.start("npm", "1.0.0")
+    fetcher = Fetcher(world.allowed_registries, {})
     registry.break_listing(Page(status=429, headers={"Retry-After": text}))
     assert "429" in read(registry, fetcher)[1]
     registry.overrides.clear()
@@ -204,7 +207,8 @@ def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: Monit
 
 @each_kind_but_oci
 def test_an_unchanged_listing_is_not_sent_again(world: MonitorHarness, kind: str) -> None:
-    registry, fetcher = world.start(kind, "1.0.0"), Fetcher(world.allowed_registries, {})
+    registry = world.start(kind, "1.0.0")
+    fetcher = Fetcher(world.allowed_registries, {})
     assert read(registry, fetcher) == read(registry, fetcher)
     registry.publish("1.0.1")
     assert len(read(registry, fetcher)[0]) == 2
@@ -225,7 +229,8 @@ def test_no_token_follows_a_redirect(
     world: MonitorHarness, tmp_path: Path, kind: str, is_same_host: bool
 ) -> None:
     registry = world.start(kind, "1.0.0")
-    other, host = registry if is_same_host else world.add_registry(kind), registry.url.removeprefix("http://")
+    other = registry if is_same_host else world.add_registry(kind)
+    host = registry.url.removeprefix("http://")
     other.overrides["/moved"] = registry.listing()
     redirect = Page(status=302, headers={"Location": f"{other.url}/moved"})
     challenge = [Page(status=401, headers={"WWW-Authenticate": 'Basic realm="x"'})] * (kind == "oci")
@@ -240,7 +245,8 @@ def test_no_token_follows_a_redirect(
 
 
 def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: MonitorHarness) -> None:
-    registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
+    registry = world.start("npm", "1.0.0")
+    other = world.add_registry("npm")
     other.publish("1.0.0")
     registry.break_listing(other.listing())
     give_token(world, registry, "secret")
@@ -263,7 +269,8 @@ def test_a_private_ip_address_is_refused_unless_the_registries_setting_allows_it
 
 @each_kind
 def test_a_redirect_to_a_private_address_is_refused(world: MonitorHarness, kind: str) -> None:
-    registry, private = world.start(kind, "1.0.0"), world.new_registry(kind)
+    registry = world.start(kind, "1.0.0")
+    private = world.new_registry(kind)
     private.publish("1.0.0")
     registry.break_listing(Page(status=302, headers={"Location": private.url + LISTING_PATHS[kind]}))
     world.run(exit_code=7)
@@ -271,7 +278,8 @@ def test_a_redirect_to_a_private_address_is_refused(world: MonitorHarness, kind:
 
 
 def test_a_tarball_at_a_private_address_is_refused(world: MonitorHarness) -> None:
-    registry, private = world.start("npm", "1.0.0"), world.new_registry("npm")
+    registry = world.start("npm", "1.0.0")
+    private = world.new_registry("npm")
     private.publish("1.0.0")
     registry.break_listing(private.listing())
     world.run(exit_code=7)

@@ -10,7 +10,9 @@ from signer_agent.monitor.ledger import Sighting
 
 
 def test_restoring_a_tag_is_not_a_rollback_if_only_the_version_was_listed_as_bad() -> None:
-    start, good, bad = datetime(2027, 1, 4, tzinfo=UTC), "a" * 64, "b" * 64
+    start = datetime(2027, 1, 4, tzinfo=UTC)
+    good = "a" * 64
+    bad = "b" * 64
     restored = Item(name="tag latest", tag="latest", version="1.1.0", fingerprint=good)
     hijacked = Item(name="tag latest", tag="latest", version="1.1.1", fingerprint=bad)
     shipped = {

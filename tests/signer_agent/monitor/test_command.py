@@ -81,7 +81,8 @@ def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarnes
         ("1.0.0", "approved", "yes", ["alice", "carol"], False),
         ("1.0.1", "unapproved", "no", None, None),
     ]
-    assert (items[1]["release"], items[1]["request"]) == ("widget@1.0.0", request.digest)
+    assert items[1]["release"] == "widget@1.0.0"
+    assert items[1]["request"] == request.digest
     assert items[1]["approved_at"] == f"{approved_at:%Y-%m-%dT%H:%M:%S.000Z}"
     assert [finding["severity"] for finding in document["findings"]] == ["critical"]
 

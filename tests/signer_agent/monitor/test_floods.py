@@ -17,7 +17,8 @@ from tests.signer_agent.monitor.fake_world import MonitorHarness, commit_of
 
 def lines_run_by(action: Callable[[], object]) -> int:
     """Return how many lines of Python an action runs in new threads, where the monitor judges items."""
-    counter, previous = count(), threading.gettrace()
+    counter = count()
+    previous = threading.gettrace()
 
     def trace(*_: object) -> Any:
         next(counter)
@@ -36,7 +37,8 @@ def lines_run_by(action: Callable[[], object]) -> int:
 def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
     world: MonitorHarness, name: str
 ) -> None:
-    registry, costs = world.start("git", "1.0"), []
+    registry = world.start("git", "1.0")
+    costs = []
     registry.builds |= {name.format(number): "malware" for number in range(1000)}
     world.check()
     for first in (1, 31):
@@ -49,7 +51,8 @@ def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
 @pytest.mark.slow
 @pytest.mark.parametrize("label", [None, Label.KEPT])
 def test_the_cost_of_a_tag_that_moves_often_is_linear(world: MonitorHarness, label: Label | None) -> None:
-    registry, costs = world.start("git", "1.0"), []
+    registry = world.start("git", "1.0")
+    costs = []
     ledger = Ledger(world.directory / "monitor.sqlite")
     for moves in (500, 2000):
         items = (

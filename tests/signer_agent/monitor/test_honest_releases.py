@@ -77,7 +77,8 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
             settings.write(COMMANDS)
         registry.log_in(team.computer("publisher"))
         index.log_in(team.computer("publisher"))
-        publisher, auditor = PublisherProcess(team), Auditor(team, receiver, [registry.url, index.url])
+        publisher = PublisherProcess(team)
+        auditor = Auditor(team, receiver, [registry.url, index.url])
         auditor.start()
         for version in versions:
             files = (

@@ -155,7 +155,8 @@ INCIDENTS = (
 def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AttackedRegistries]:
     if missing := [name for name in ("crane", "docker-registry", "git", "curl") if not shutil.which(name)]:
         pytest.skip(f"replays of incidents, for lack of {', '.join(missing)}")
-    directory, images = tmp_path_factory.mktemp("registries"), free_address()
+    directory = tmp_path_factory.mktemp("registries")
+    images = free_address()
     storage = {"inmemory": {}, "delete": {"enabled": True}}
     settings = directory / "registry.yml"
     settings.write_text(json.dumps({"version": "0.1", "storage": storage, "http": {"addr": images}}))
@@ -178,7 +179,8 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AttackedRegistri
         world.run("git init -q; git commit -q --allow-empty -m widget; git rev-parse HEAD > git-commit.txt")
         world.push_image(f"{images}/staging:1")
         world.run(f"crane mutate --user 1000 --set-platform linux/amd64 {images}/staging:1")
-        wheel, tarball = build_wheel(world.home, VERSION), build_tarball(world.home, VERSION)
+        wheel = build_wheel(world.home, VERSION)
+        tarball = build_tarball(world.home, VERSION)
         release(team, VERSION, f"{wheel.name} {tarball.name} git-commit.txt --image {images}/staging:1")
         world.upload(wheel)
         world.run(f"npm publish {tarball}; crane copy {images}/staging:1 {images}/widget:{VERSION}")
@@ -203,7 +205,8 @@ def test_the_next_check_announces_all_incidents_after_the_coordinator_has_stoppe
 ) -> None:
     with world.auditor.between_two_checks():
         world.team.stop()
-        start, subjects = len(world.auditor.receiver.events), [attack(world) for attack in INCIDENTS]
+        start = len(world.auditor.receiver.events)
+        subjects = [attack(world) for attack in INCIDENTS]
     end = world.auditor.wait_for_checks(1, start)
     world.coordinator = world.team.serve()
     world.assert_announced(subjects, start, end)
@@ -214,7 +217,8 @@ def test_the_next_check_announces_all_incidents_while_the_coordinator_hangs(
 ) -> None:
     with world.auditor.between_two_checks():
         world.coordinator.send_signal(signal.SIGSTOP)
-        start, subjects = len(world.auditor.receiver.events), [attack(world) for attack in INCIDENTS]
+        start = len(world.auditor.receiver.events)
+        subjects = [attack(world) for attack in INCIDENTS]
     end = world.auditor.wait_for_checks(1, start)
     world.coordinator.send_signal(signal.SIGCONT)
     world.assert_announced(subjects, start, end)
@@ -225,7 +229,8 @@ def test_an_agent_that_starts_without_a_coordinator_announces_an_incident_in_its
 ) -> None:
     world.auditor.stop()
     world.team.stop()
-    start, subject = len(world.auditor.receiver.events), world.publish_new_version()
+    start = len(world.auditor.receiver.events)
+    subject = world.publish_new_version()
     world.auditor.start()
     end = world.auditor.wait_for_checks(1, start)
     world.coordinator = world.team.serve()
@@ -280,7 +285,8 @@ def test_the_findings_stay_after_the_git_and_image_tags_are_restored(
 ) -> None:
     subjects = world.move_git_tag(), world.replace_image_tag()
     assert all(world.findings_about(subject) for subject in subjects)
-    commit, digest = world.run("cat git-commit.txt"), world.run(f"crane digest {world.images}/staging:1")
+    commit = world.run("cat git-commit.txt")
+    digest = world.run(f"crane digest {world.images}/staging:1")
     world.run(f"git push --force {world.git} {commit}:refs/tags/v{VERSION}")
     world.run(f"crane tag {world.images}/widget@{digest} {VERSION}")
     for subject in subjects:

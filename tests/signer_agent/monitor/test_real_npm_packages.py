@@ -40,11 +40,13 @@ def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path
     served = dict[str, bytes]()
     # The sampled versions are served from loopback, because the others would be reported as unapproved.
     with serving(lambda request: page(served[request.split()[1].partition("?")[0]])) as address:
-        url, names = f"http://{address}", PACKAGES.split()
+        url = f"http://{address}"
+        names = PACKAGES.split()
         targets = [
             Target(name=name, product=name, files=("*.tgz",), location=f"npm:{name} {url}") for name in names
         ]
-        org, fields = org_with_targets(targets), set[str]()
+        org = org_with_targets(targets)
+        fields = set[str]()
         for name in names:
             versions = list(json.loads(download(f"{registry}/{name}"))["versions"].items())
             sample = dict(versions[:: len(versions) // VERSIONS_PER_PACKAGE][:VERSIONS_PER_PACKAGE])

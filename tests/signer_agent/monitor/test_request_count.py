@@ -31,13 +31,16 @@ from tests.signer_agent.publisher.harness import (
 def monitored_packages(directory: Path, packages: int) -> Iterator[Callable[[], Report]]:
     """Publish approved packages, run the monitor once, and yield a function that runs it again."""
     with running_verdaccio(directory / "npm") as npm, running_pypiserver(directory / "pypi") as index:
-        targets, files = list[Target](), list[Path]()
+        targets = list[Target]()
+        files = list[Path]()
         for number in range(packages):
             name = f"widget{number}"
             if number % 2:
-                location, file = f"pypi:{name} {index.url}/simple", build_wheel(index.packages, name=name)
+                location = f"pypi:{name} {index.url}/simple"
+                file = build_wheel(index.packages, name=name)
             else:
-                location, file = f"npm:{name} {npm.url}", _publish(npm, name, directory)
+                location = f"npm:{name} {npm.url}"
+                file = _publish(npm, name, directory)
             targets.append(Target(name=name, product=name, files=(file.name,), location=location))
             files.append(file)
         org = org_with_targets(targets)

@@ -62,7 +62,9 @@ def test_deeply_nested_metadata_is_a_finding_that_outlasts_the_version(world: Mo
 def test_an_unexpected_error_at_one_location_hides_no_finding_at_another(
     world: MonitorHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    npm, pypi, load = world.add_registry("npm"), world.add_registry("pypi"), Ledger.load_sightings
+    npm = world.add_registry("npm")
+    pypi = world.add_registry("pypi")
+    load = Ledger.load_sightings
     world.watch(npm.target(), pypi.target())
     npm.publish("6.6.6")
     pypi.publish("6.6.6")
@@ -112,7 +114,8 @@ def test_a_branch_cannot_take_the_name_of_a_deleted_tag(world: MonitorHarness, t
 
 
 def test_approved_bytes_at_another_host_are_not_approved(world: MonitorHarness) -> None:
-    registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
+    registry = world.start("npm", "1.0.0")
+    other = world.add_registry("npm")
     registry.metadata["1.0.0"] = {"dist": other._manifest("1.0.0", "1.0.0")["dist"]}
     world.expect("critical: *1.0.0* differs from the tarball in: download host.")
 

@@ -30,8 +30,11 @@ THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
 
 class InitialSigner:
     def __init__(self, directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        self.directory, self.capsys, self.screen = directory, capsys, ""
-        self.trust_file, self.out = directory / "home" / "agent-trust.json", directory / "out"
+        self.directory = directory
+        self.capsys = capsys
+        self.screen = ""
+        self.trust_file = directory / "home" / "agent-trust.json"
+        self.out = directory / "out"
         assert self.join([], LINE, "--new-key", "--no-passphrase", "--yes") == 0
         [item] = read_transfer_file(str(self.out))
         assert isinstance(item, SignedItem)
@@ -65,7 +68,8 @@ def test_an_initial_signer_signs_with_the_agreed_verification_code_but_pins_no_r
     )
     [signed] = read_transfer_file(str(alice.out))
     assert isinstance(signed, Proposal)
-    assert (len(signed.root_signatures), signed.policy_payload) == (1, honest.policy_payload)
+    assert len(signed.root_signatures) == 1
+    assert signed.policy_payload == honest.policy_payload
     assert not alice.trust_file.exists()
 
 
@@ -146,7 +150,8 @@ def test_join_signs_no_first_policy_that_has_wrong_keys_is_unreadable_or_is_unco
 def test_join_does_not_automatically_trust_a_log_that_differs_from_the_signed_first_policy(
     alice: InitialSigner,
 ) -> None:
-    honest, other = alice.founding(), InMemoryOrg(at=now() - DAY)
+    honest = alice.founding()
+    other = InMemoryOrg(at=now() - DAY)
     assert alice.join([honest], "--yes", "--code", format_verification_code(honest.policy.digest)) == 0
     assert alice.join(log_of(other)) == 2
     assert "lists keys for alice that are not in this agent home directory" in alice.screen
@@ -190,13 +195,15 @@ def test_the_verification_code_detects_a_split_view_that_has_the_same_policy(ali
     true.submit_request()
     withheld = log_of(fork)
     fork.submit_request(version="6.6")
-    assert (true.state.policy, true.state.size) == (fork.state.policy, fork.state.size)
+    assert true.state.policy == fork.state.policy
+    assert true.state.size == fork.state.size
     for log in withheld, log_of(fork):
         for code in (
             format_log_verification_code(true.state),
             format_verification_code(true.state.policy.digest),
         ):
-            assert (alice.join(log, "--yes", "--code", code), "join.code" in alice.screen) == (3, True)
+            assert alice.join(log, "--yes", "--code", code) == 3
+            assert "join.code" in alice.screen
     assert alice.join(log_of(fork)) == 2
     assert format_log_verification_code(fork.state) in " ".join(alice.screen.split())
     assert not alice.trust_file.exists()

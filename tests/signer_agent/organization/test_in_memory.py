@@ -12,7 +12,8 @@ from tests.harness.keys import key
 
 
 def test_doctor_and_join_work_after_a_rotated_key_is_deleted(people: CliOrg) -> None:
-    home, org = people.agent_factory.home("rita"), people.org
+    home = people.agent_factory.home("rita")
+    org = people.org
     next_key = write_key(home.directory / "next.key", "rita/next")
     home.write_settings(replace(home.read_settings(), next_key=str(next_key)))
     others = [listed for listed in org.state.policy.signers if listed.name != "rita"]
@@ -48,7 +49,8 @@ def test_an_agent_cosigns_nothing_before_its_owner_has_confirmed_the_organizatio
     people.org.change()
     assert "[prompt.declined]" in people.run("alice", "join", "", exit_code=3).text
     assert people.run("alice", "list", exit_code=3).code == "home.unconfirmed"
-    assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
+    assert people.link.cosigned == []
+    assert not home.trust_file.exists()
 
     people.run("alice", "join", "yes")
     assert people.link.cosigned
@@ -70,4 +72,5 @@ def test_join_with_yes_requires_a_verification_code_at_any_address(people: CliOr
     home.trust_file.unlink()
     (home.directory / "enrolled").touch()
     assert people.run("alice", "join --yes", exit_code=3).code == "join.code"
-    assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
+    assert people.link.cosigned == []
+    assert not home.trust_file.exists()

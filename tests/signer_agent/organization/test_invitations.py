@@ -67,13 +67,15 @@ def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg
     team.run("alice", "policy edit --renew --yes")
     team.sign_proposal("bob")
     shown = team.run("dave", f"join {line} {NEW_KEY}", exit_code=2).text
-    assert ("Call a colleague" in shown, "Did alice" in shown) == (True, False)
+    assert "Call a colleague" in shown
+    assert "Did alice" not in shown
 
 
 def test_a_refused_reset_changes_nothing(team: ProcessOrg) -> None:
     line = team.create_organization().invite("reset bob")
     team.run("bob", "list")
-    before, taken = files_of(team, "bob"), team.computer("alice") / ".quorumseal/signing.key"
+    before = files_of(team, "bob")
+    taken = team.computer("alice") / ".quorumseal/signing.key"
     assert team.run("bob", f"join {line} --key {taken} --yes", exit_code=3).code == "key.taken"
     false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"
     assert team.run("bob", f"join {false} {NEW_KEY} --yes", exit_code=3).code == "join.code"

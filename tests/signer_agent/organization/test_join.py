@@ -30,11 +30,13 @@ def invite_two(team: ProcessOrg, policy: str = "") -> dict[str, str]:
 
 
 def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_join(team: ProcessOrg) -> None:
-    lines, own = invite_two(team), team.computer("alice") / ".ssh" / "id_ed25519"
+    lines = invite_two(team)
+    own = team.computer("alice") / ".ssh" / "id_ed25519"
     own.parent.mkdir()
     make_key(own)
     waiting = team.run("alice", f"join {lines['alice']} --key {own} --yes --no-wait --json").json
-    assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
+    assert waiting["done"] is False
+    assert waiting["awaited"] == ["bob"]
     (second_key_file,) = (team.computer("alice") / ".quorumseal").glob("*.second.key")
     public = read_public_key(str(second_key_file))
     assert waiting["key"] == read_fingerprint(public.fingerprint) != read_fingerprint(public.ssh_fingerprint)
@@ -86,7 +88,8 @@ def test_an_unattended_join_does_not_trust_an_invented_organization_behind_a_tun
     invitation = team.invite("add victim security")
     joined = team.run("victim", f"join {invitation} {PLAIN} --no-wait --json", exit_code=None)
     assert not (team.computer("victim") / ".quorumseal/agent-trust.json").exists()
-    assert (joined.exit, joined.json["code"]) == (3, "join.code")
+    assert joined.exit == 3
+    assert joined.json["code"] == "join.code"
 
 
 @pytest.mark.parametrize("policy", ["", DEMO_POLICY], ids=["real", "demo"])
@@ -97,7 +100,8 @@ def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: Process
     assert bob["awaited"] == ["alice", "bob"]
     assert team.run("alice", "join --yes", exit_code=3).code == "join.code"
     alice = team.run("alice", "join --yes --no-wait --json").json
-    assert (alice["awaited"], alice["code"]) == (["alice", "bob"], bob["code"])
+    assert alice["awaited"] == ["alice", "bob"]
+    assert alice["code"] == bob["code"]
     assert len(alice["code"].split()) == 16
 
 
@@ -117,7 +121,8 @@ def test_no_screen_prints_an_invitation_as_part_of_a_command(team: ProcessOrg) -
 
 
 def test_an_initial_signer_joins_across_an_air_gap(team: ProcessOrg) -> None:
-    lines, stick = invite_two(team), team.computer("stick")
+    lines = invite_two(team)
+    stick = team.computer("stick")
     team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait")
     team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
     team.run("alice", f"submit {stick}/keys")
@@ -143,7 +148,8 @@ def test_new_members_join_with_the_verification_code_and_are_listed_after_a_poli
     }
     for name, line in invitations.items():
         joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
-        assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
+        assert joined["listed"] is False
+        assert (joined["key"] is None) == (name == "ida")
     keys = team.run("ci", "join --json").json
     assert team.run("ci", "team add ci --yes", exit_code=3).code == "proposal.not_allowed"
     assert team.run("bob", "policy sign --yes --json").json["proposal"] is None

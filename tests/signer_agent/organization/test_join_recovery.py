@@ -50,13 +50,15 @@ def propose_new_log(people: CliOrg, kept: InMemoryOrg, **listed: frozenset[str])
 
 
 def start_new_log(people: CliOrg, proposal: Proposal, by: str = "alice bob") -> None:
-    org, state = people.org, people.org.state
+    org = people.org
+    state = people.org.state
     for name in by.split():
         proposal = sign_proposal(proposal, secret(name), state)
     people.link.finished.append((state.policy.log.origin, state.first, state.size, org.checkpoint()))
     org.now = max(org.now, now())
     org.adopt(proposal)
-    org.log_key, people.link.proposals = "log/2", []
+    org.log_key = "log/2"
+    people.link.proposals = []
 
 
 def split_with_veto(people: CliOrg) -> InMemoryOrg:
@@ -101,7 +103,8 @@ def test_a_coordinator_cannot_move_an_agent_without_a_new_log_or_a_valid_proposa
 
 def test_join_archives_the_old_copy_and_keeps_warning_about_the_owners_lost_rejection(people: CliOrg) -> None:
     kept = split_with_veto(people)
-    old_log, home = people.org.page(), people.agent_factory.home("carol")
+    old_log = people.org.page()
+    home = people.agent_factory.home("carol")
     cosigned = home.cosigned_file.read_bytes()
     start_new_log(people, propose_new_log(people, kept))
     assert people.run("carol", "list", exit_code=None).err.count("quorumseal join") == 1
@@ -130,7 +133,8 @@ def test_until_the_new_log_starts_a_moved_agent_signs_only_the_proposal(people: 
     for file in people.agent_factory.home("carol").directory.glob("replica.sqlite*"):
         file.unlink()
     assert code_of(people.agent_factory.open("carol").sync) == "log.seal closed"
-    assert (people.link.proposals, len(people.link.cosigned)) == ([], cosigned)
+    assert people.link.proposals == []
+    assert len(people.link.cosigned) == cosigned
 
 
 def test_a_veto_is_not_confirmed_by_a_witness_that_a_recovery_moved_from_the_release(people: CliOrg) -> None:
@@ -188,7 +192,8 @@ def test_a_new_log_from_a_retired_root_makes_no_agent_discard_a_policy(people: C
     start_new_log(people, propose_new_log(people, retired))
     refused = people.run("carol", "join", exit_code=None)
     assert checkpoint_of(people, "carol") == before
-    assert (refused.code, "lacks a policy that your copy has" in refused.text) == ("log.seal", True)
+    assert refused.code == "log.seal"
+    assert "lacks a policy that your copy has" in refused.text
 
 
 @pytest.mark.parametrize("has_lost_replica", [False, True])
@@ -244,20 +249,25 @@ def test_an_agent_that_was_moved_back_to_an_earlier_log_never_cosigns_the_later_
     people: CliOrg,
 ) -> None:
     released = people.org
-    code, first_log = people.run("carol", "join --json").json["code"], branch_of(released)
+    code = people.run("carol", "join --json").json["code"]
+    first_log = branch_of(released)
     start_new_log(people, propose_new_log(people, released))
-    finished, asked = people.link.finished, released.submit_request()
+    finished = people.link.finished
+    asked = released.submit_request()
     vetoed = branch_of(released)
     released.approve(asked, "alice dan")
     show(people, released, "alice")
-    people.link.org, people.link.finished = first_log, []
+    people.link.org = first_log
+    people.link.finished = []
     people.link.proposals = [
         draft_log_change(first_log.state, first_log.store, origin="acme/3", log_key=key("log/3"), at=now())
     ]
     people.run("alice", f"join --code '{code}'", "yes", "", exit_code=None)
     assert people.agent_factory.open("alice").state.first == 0
 
-    people.link.org, people.link.finished, people.link.proposals = vetoed, finished, []
+    people.link.org = vetoed
+    people.link.finished = finished
+    people.link.proposals = []
     vetoed.reject(asked, "carol")
     cosigned = len(people.link.cosigned)
     assert code_of(people.agent_factory.open("alice").sync) == "log.seal closed"
@@ -265,14 +275,16 @@ def test_an_agent_that_was_moved_back_to_an_earlier_log_never_cosigns_the_later_
 
 
 def test_an_agent_that_cannot_tell_which_logs_it_cosigned_is_not_moved(people: CliOrg) -> None:
-    code, first_log = people.run("carol", "join --json").json["code"], branch_of(people.org)
+    code = people.run("carol", "join --json").json["code"]
+    first_log = branch_of(people.org)
     start_new_log(people, propose_new_log(people, people.org))
     show(people, people.org, "alice")
     home = people.agent_factory.home("alice")
     cosigned = home.cosigned_file.read_bytes()
     for file in home.directory.glob("replica.sqlite*"):
         file.unlink()
-    people.link.org, people.link.finished = first_log, []
+    people.link.org = first_log
+    people.link.finished = []
     people.link.proposals = [
         draft_log_change(first_log.state, first_log.store, origin="acme/3", log_key=key("log/3"), at=now())
     ]
@@ -323,7 +335,8 @@ def test_the_arrival_times_of_discarded_entries_do_not_date_the_restored_ones(pe
 
 
 def test_an_agent_is_not_moved_while_it_runs_or_after_its_copy_has_changed(people: CliOrg) -> None:
-    kept, old = split_with_veto(people), people.org
+    kept = split_with_veto(people)
+    old = people.org
     propose_new_log(people, kept)
     with people.agent_factory.home("carol").running():
         assert people.run("carol", "join", exit_code=3).code == "agent.running"

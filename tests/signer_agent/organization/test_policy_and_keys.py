@@ -11,12 +11,14 @@ pytestmark = pytest.mark.slow
 def test_init_refuses_a_policy_file_that_is_not_text(team: ProcessOrg) -> None:
     (team.computer(OPERATOR) / "policy.toml").write_bytes(b"\xff\x1b[2J")
     refused = team.run(OPERATOR, "coordinator init acme --policy policy.toml", exit_code=2)
-    assert (refused.code, "\x1b" in refused.err) == ("usage.file", False)
+    assert refused.code == "usage.file"
+    assert "\x1b" not in refused.err
 
 
 def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(team: ProcessOrg) -> None:
     team.create_organization()
-    file, text = team.computer("alice") / "policy.toml", team.run("alice", "policy show --toml").out
+    file = team.computer("alice") / "policy.toml"
+    text = team.run("alice", "policy show --toml").out
     file.write_text(text)
     assert team.run("alice", "policy edit policy.toml --yes", exit_code=3).code == "policy.unchanged"
     file.write_text(text.replace("release = 1, ", ""))
@@ -28,7 +30,8 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
     [difference] = team.run("alice", "policy edit policy.toml --yes --json").json["differences"]
-    assert (difference["about"], difference["weakens"]) == ("release", True)
+    assert difference["about"] == "release"
+    assert difference["weakens"] is True
     assert team.run("carol", "policy sign --yes", exit_code=3).code_and_cause == "proposal.name several"
     assert len(longer) * 5 >= 256, "or two proposals could be made with one name"
     assert (
@@ -38,7 +41,8 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     signed = team.run("carol", f"policy sign {longer} --yes").text
     assert "interrupts the release request for widget 1.0" in signed
     shown = team.run("alice", "policy show --json").json
-    assert ('deadline = "7d"' in shown["toml"], shown["proposals"]) == (True, [])
+    assert 'deadline = "7d"' in shown["toml"]
+    assert shown["proposals"] == []
 
 
 def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> None:
@@ -62,19 +66,20 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
         == "enrollment.unconfirmed fingerprint"
     )
     drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
-    assert ("Add new keys for carol." in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (
-        True,
-        False,
-        True,
-    )
+    assert "Add new keys for carol." in drafted
+    assert thiefs not in drafted
+    assert "It is waiting for bob." in drafted
     pasted = drafted.rpartition("quorumseal ")[2]
     name, option, since = pasted.split()[2:]
-    assert (option, datetime.fromisoformat(f"{since}Z")) == ("--since", datetime.fromisoformat(theft))
+    assert option == "--since"
+    assert datetime.fromisoformat(f"{since}Z") == datetime.fromisoformat(theft)
     for doubt in "--since 2020-01-01", f"--key carol/{thiefs}":
         assert team.run("bob", f"policy sign {name} {doubt} --yes", exit_code=3).code == "proposal.unsafe"
     signed = team.run("bob", f"{pasted} --key {new} --yes --json").json
-    assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
-    assert (team.state("1.0"), team.state("1.1")) == ("approved", "revoked")
+    assert signed["adopted"] is True
+    assert signed["void"] == ["widget@1.1"]
+    assert team.state("1.0") == "approved"
+    assert team.state("1.1") == "revoked"
     team.release("1.2", approvers="bob carol-new")
 
 

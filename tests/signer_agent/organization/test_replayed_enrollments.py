@@ -63,8 +63,10 @@ def test_reset_does_not_bring_back_a_retired_agent_key_without_a_reply(
     assert not people.link.proposals
 
     # An administrator who does not know that this is a reset needs a reply, too.
-    enrolled, state = [open_enrollment(old_laptop)], people.org.state
-    config, options = policy_config_of(state.root, state.policy), PolicyEditOptions(new_keys_for=names("eve"))
+    enrolled = [open_enrollment(old_laptop)]
+    state = people.org.state
+    config = policy_config_of(state.root, state.policy)
+    options = PolicyEditOptions(new_keys_for=names("eve"))
     proposal = draft_change(config, options, enrolled, context_of(people.org), at=now())
     assert find_unconfirmed_keys(proposal, state, people.org.store, enrolled, ()) == {
         "eve": {key("eve/oldlaptop")}
@@ -136,7 +138,8 @@ def test_a_key_does_not_change_its_purpose_without_a_reply_for_that_purpose(
 def test_an_administrators_own_retired_key_needs_a_reply(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    org, enrolled = people.org, list[Envelope]()
+    org = people.org
+    enrolled = list[Envelope]()
     monkeypatch.setattr(people.link, "enroll", enrolled.append, raising=False)
     people.run("bob", "key rotate --no-passphrase --yes")
     config = policy_config_of(org.state.root, org.state.policy)

@@ -35,7 +35,8 @@ def reply_in(log: InMemoryOrg) -> str:
 
 def propose(people: CliOrg, enrolled: Envelope = EVE) -> str:
     """Have alice's laptop propose to add an enrollment's keys, and return the command that signs that."""
-    org, enrollment = people.org, open_enrollment(enrolled)
+    org = people.org
+    enrollment = open_enrollment(enrolled)
     config = policy_config_of(org.state.root, org.state.policy)
     config = replace(config, people={enrollment.name: names("security"), **config.people})
     options = PolicyEditOptions(new_keys_for=names(enrollment.name))
@@ -47,7 +48,8 @@ def propose(people: CliOrg, enrolled: Envelope = EVE) -> str:
 
 
 def test_the_prompt_repeats_until_it_gets_the_reply_and_never_shows_it(people: CliOrg) -> None:
-    sign, reply = propose(people), reply_in(people.org)
+    sign = propose(people)
+    reply = reply_in(people.org)
     canceled = people.run("bob", f"{sign} --json", "yes", reply.replace("eve", "dan"), "", exit_code=None)
     assert canceled.json["code"] == "prompt.declined"
     assert not [label for label in ("eve", "eve/witness") if fingerprint(key(label)) in canceled.text]
@@ -58,7 +60,8 @@ def test_the_prompt_repeats_until_it_gets_the_reply_and_never_shows_it(people: C
 
 def test_a_fingerprint_that_is_read_aloud_is_followed_by_the_code_to_compare(people: CliOrg) -> None:
     shown = people.run("bob", propose(people), FINGERPRINT.replace("-", " "), "yes", exit_code=None).text
-    assert ("Read this code to eve" in shown, bool(people.link.proposals)) == (True, True)
+    assert "Read this code to eve" in shown
+    assert bool(people.link.proposals) is True
 
 
 def test_yes_needs_a_reply_with_a_name_from_every_administrator(people: CliOrg) -> None:
@@ -95,7 +98,8 @@ def test_a_reply_from_a_forked_log_or_from_before_the_active_policy_is_refused(p
 
 @pytest.mark.parametrize("fault", ["behind", "down", "unverifiable", "wrong code"])
 def test_a_failed_join_keeps_the_coordinators_address(people: CliOrg, fault: str) -> None:
-    behind, file = branch_of(people.org), people.agent_factory.home("bob").settings_file
+    behind = branch_of(people.org)
+    file = people.agent_factory.home("bob").settings_file
     people.org.submit_request()
     people.run("bob", "list")
     before = file.read_bytes()
@@ -126,7 +130,8 @@ def test_a_reset_needs_a_reply_even_if_the_stolen_key_vouches_for_the_same_new_k
 
 
 def test_a_new_signers_reply_does_not_confirm_an_offline_key_under_that_name(people: CliOrg) -> None:
-    org, offline = people.org, key("thief/offline")
+    org = people.org
+    offline = key("thief/offline")
     config = policy_config_of(org.state.root, org.state.policy)
     config = replace(
         config,
@@ -139,6 +144,7 @@ def test_a_new_signers_reply_does_not_confirm_an_offline_key_under_that_name(peo
     signed = (sign_proposal(proposal, secret("alice"), org.state),)
     people.link.get_pending = lambda: PendingPolicyChanges(proposals=signed, enrollments=(EVE,), invited=())  # type: ignore[method-assign]
     shown = people.run("bob", "policy sign", reply_in(org), reply_in(org), exit_code=3)
-    assert (shown.code, fingerprint(offline) in shown.text) == ("enrollment.unconfirmed", False)
+    assert shown.code == "enrollment.unconfirmed"
+    assert fingerprint(offline) not in shown.text
     assert "Add an offline key for eve" in shown.text
     assert not people.link.proposals

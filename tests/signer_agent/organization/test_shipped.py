@@ -65,7 +65,9 @@ def test_the_review_warns_of_every_shipped_list_change_that_allows_an_unapproved
         '· Stop allowing (kept is removed): "dropped"',
     ):
         assert f'{line} at "{LOCATION}", {HASH}' in shown
-    assert ("! Change shipped.txt" in shown, '"same"' in shown, "less " in shown) == (True, False, False)
+    assert "! Change shipped.txt" in shown
+    assert '"same"' not in shown
+    assert "less " not in shown
 
 
 def test_an_item_name_in_the_shipped_list_review_cannot_escape_its_quotes(people: CliOrg) -> None:
@@ -82,7 +84,8 @@ def test_a_list_that_cannot_be_shown_is_signed_only_with_a_matching_copy(
     people.build(list_of(harmless="bad"), "other.txt")
     for option in "", "--shipped other.txt":
         refused = people.run("bob", f"{sign} {option}", exit_code=3)
-        assert (refused.code, "harmless" in refused.text) == ("proposal.unsafe", False)
+        assert refused.code == "proposal.unsafe"
+        assert "harmless" not in refused.text
     assert len(people.link.proposals) == 1
 
     people.link.artifacts.clear()
@@ -105,19 +108,19 @@ def test_without_the_old_list_every_line_is_shown_as_new(people: CliOrg) -> None
     people.link.artifacts.clear()
     sign = propose(people, list_of(history="kept"))
     shown = people.run("bob", sign.removesuffix("--yes"), "no", exit_code=3).text
-    assert ("! The current list is unavailable" in shown, '(kept): "history"' in shown) == (True, True)
+    assert "! The current list is unavailable" in shown
+    assert '(kept): "history"' in shown
     people.build(old, "old.txt")
     shown = people.run("carol", f"{sign} --shipped old.txt").text
-    assert ('(bad is removed): "evil"' in shown, "history" in shown) == (True, False)
+    assert '(bad is removed): "evil"' in shown
+    assert "history" not in shown
 
 
 def test_a_flood_of_harmless_lines_does_not_hide_a_kept_line(people: CliOrg) -> None:
     flood = {f"{letter}{number}": "bad" for number in range(500) for letter in "az"}
     shown = people.run("bob", propose(people, list_of(malware="kept", **flood)))
-    assert ('! Allow without approval (kept): "malware"' in shown.text, shown.out.count("\n") < 24) == (
-        True,
-        True,
-    )
+    assert '! Allow without approval (kept): "malware"' in shown.text
+    assert shown.out.count("\n") < 24
 
 
 def test_a_flood_of_kept_lines_is_counted_by_target_and_saved_in_full(people: CliOrg) -> None:
@@ -130,7 +133,9 @@ def test_a_flood_of_kept_lines_is_counted_by_target_and_saved_in_full(people: Cl
     assert "! Allow without approval (kept): 1,000 items at other locations" in shown.text
     file = people.agent_factory.home("bob").directory / "shipped-changes.txt"
     lines = file.read_text().splitlines()
-    assert (f"less {file}" in shown.text, len(lines), '"evil"' in lines[-1]) == (True, 1002, True)
+    assert f"less {file}" in shown.text
+    assert len(lines) == 1002
+    assert '"evil"' in lines[-1]
 
 
 @pytest.mark.parametrize("size", [1, MAX_SHIPPED_BYTES + 1])
@@ -138,7 +143,8 @@ def test_an_invalid_or_huge_file_is_not_proposed(people: CliOrg, size: int) -> N
     people.build(b"x" * size, "shipped.txt")
     refused = people.run("alice", "policy edit --shipped shipped.txt --yes", exit_code=2)
     assert ("line 1" if size == 1 else "more than 16,777,216 bytes") in refused.text
-    assert (people.link.proposals, people.link.artifacts) == ([], {})
+    assert people.link.proposals == []
+    assert people.link.artifacts == {}
 
 
 @pytest.mark.parametrize("is_active", [False, True])
@@ -147,9 +153,11 @@ def test_repeating_the_command_uploads_the_list_again_and_signs_nothing(
 ) -> None:
     people.build(data := list_of(old="kept"), "shipped.txt")
     (adopt if is_active else propose)(people, data)
-    before, people.link.artifacts = [*people.link.proposals], {}
+    before = [*people.link.proposals]
+    people.link.artifacts = {}
     assert "was uploaded" in people.run("bob", "policy edit --shipped shipped.txt").text
-    assert ([*people.link.artifacts.values()], people.link.proposals) == ([data], before)
+    assert [*people.link.artifacts.values()] == [data]
+    assert people.link.proposals == before
 
 
 def test_a_routine_change_keeps_the_list_and_does_not_need_it(people: CliOrg) -> None:
@@ -189,7 +197,8 @@ def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: Process
     (stick / "shipped.txt").write_bytes(list_of(old="bad"))
     name = team.run("alice", f"policy edit --shipped {stick}/shipped.txt --yes --json").json["proposal"]
     shown = team.run("bob", f"policy sign {name} --yes").text
-    assert ('(kept becomes bad): "old"' in shown, "now active" in shown) == (True, True)
+    assert '(kept becomes bad): "old"' in shown
+    assert "now active" in shown
 
 
 def test_a_list_that_an_edited_file_names_is_checked_by_digest_and_proposed_with_its_lines(

@@ -14,7 +14,8 @@ from tests.harness.in_memory_org import InMemoryOrg
 def test_no_trust_file_is_issued_from_a_log_that_the_coordinator_has_frozen(people: CliOrg) -> None:
     people.link.org = org = InMemoryOrg(at=datetime.now(UTC).replace(microsecond=0) - 2 * DAY)
     refused = people.run("dan", "policy show --trust", exit_code=7)
-    assert (refused.out, "[status.stale]" in refused.text) == ("", True)
+    assert refused.out == ""
+    assert "[status.stale]" in refused.text
 
     org.wait(2 * DAY)
     assert people.run("dan", "policy show --trust").json["root"] == org.state.root.digest

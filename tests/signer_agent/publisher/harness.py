@@ -87,7 +87,8 @@ def build_wheel(
 
 
 def build_sdist(directory: Path, version: str = "1.0.0", pkg_info: str = "") -> Path:
-    root, path = f"widget-{version}", directory / f"widget-{version}.tar.gz"
+    root = f"widget-{version}"
+    path = directory / f"widget-{version}.tar.gz"
     info = entry(f"{root}/PKG-INFO", pkg_info or metadata("widget", version))
     path.write_bytes(tgz(info, entry(f"{root}/widget.py", f"VERSION = {version!r}\n")))
     return path
@@ -100,7 +101,8 @@ def npm_manifest(directory: str = "package", /, **fields: object) -> bytes:
 
 
 def build_tarball(directory: Path, version: str = "1.0.0", **fields: object) -> Path:
-    path, code = directory / f"acme-widget-{version}.tgz", f"module.exports = {version!r}\n"
+    path = directory / f"acme-widget-{version}.tgz"
+    code = f"module.exports = {version!r}\n"
     path.write_bytes(tgz(npm_manifest(version=version, **fields), entry("package/index.js", code)))
     return path
 
@@ -142,7 +144,9 @@ class PythonIndex:
 @contextmanager
 def running_pypiserver(directory: Path, *options: str) -> Iterator[PythonIndex]:
     """Yield an empty index that needs a password for uploads."""
-    address, packages, passwords = free_address(), directory / "packages", directory / "htpasswd"
+    address = free_address()
+    packages = directory / "packages"
+    passwords = directory / "htpasswd"
     packages.mkdir(parents=True)
     digest = b64encode(sha1(PASSWORD.encode()).digest()).decode()  # noqa: S324 - the htpasswd format
     passwords.write_text(f"publisher:{{SHA}}{digest}\n")
@@ -174,7 +178,8 @@ class NpmRegistry:
 
     def upload(self, manifest: Mapping[str, Any], tarball: bytes, **dist: str) -> None:
         """Publish a tarball with any metadata, as everybody who has the token can."""
-        name, version = manifest["name"], manifest["version"]
+        name = manifest["name"]
+        version = manifest["version"]
         file = f"{name}-{version}.tgz"
         dist = {
             "integrity": f"sha512-{b64encode(sha512(tarball).digest()).decode()}",
@@ -206,7 +211,9 @@ class NpmRegistry:
 def running_verdaccio(directory: Path) -> Iterator[NpmRegistry]:
     """Yield an empty registry that needs a token for uploads, and that has no upstream registry."""
     require("npm")
-    program, address, settings = require("verdaccio"), free_address(), directory / "config.yaml"
+    program = require("verdaccio")
+    address = free_address()
+    settings = directory / "config.yaml"
     directory.mkdir(exist_ok=True)
     rights = {"access": "$all", "publish": "$authenticated", "unpublish": "$authenticated"}
     storage = {"storage": "storage", "auth": {"htpasswd": {"file": "htpasswd"}}}
@@ -221,7 +228,8 @@ class PublisherProcess:
     """The publisher's ``agent run``, with everything that it has printed."""
 
     def __init__(self, team: ProcessOrg) -> None:
-        self._process, self.output = team.spawn("publisher", "agent run"), ""
+        self._process = team.spawn("publisher", "agent run")
+        self.output = ""
 
     def wait_for(self, *results: str) -> None:
         """Read the output until it has reported a result for every target, and check those results."""

@@ -86,7 +86,8 @@ def test_a_crash_between_two_files_shows_neither_and_a_retry_recovers(
 
 def test_a_missing_directory_is_not_created(tmp_path: Path, files: list[Path]) -> None:
     result = run_target(tmp_path, "directory", tmp_path / "unmounted", *files)
-    assert (result.exit, (tmp_path / "unmounted").exists()) == (1, False)
+    assert result.exit == 1
+    assert not (tmp_path / "unmounted").exists()
 
 
 @pytest.mark.parametrize(("arguments", "code"), [([], 2), (["--help"], 0), (["directory", "/", "file"], 2)])
@@ -94,11 +95,13 @@ def test_running_quorumseal_target_by_hand_prints_its_help(
     tmp_path: Path, arguments: list[str], code: int
 ) -> None:
     result = run_program(tmp_path, "quorumseal-target", *arguments)
-    assert (result.exit, "only a publisher should run it" in result.text) == (code, True)
+    assert result.exit == code
+    assert "only a publisher should run it" in result.text
 
 
 @pytest.mark.slow
 def test_the_shell_scripts_pass_shellcheck(tmp_path: Path) -> None:
     scripts = (ROOT / "signer_agent/publisher/targets").glob("*.sh")
     result = run_program(tmp_path, PROGRAMS / "shellcheck", "--external-sources", *scripts)
-    assert (result.exit, result.out) == (0, "")
+    assert result.exit == 0
+    assert result.out == ""

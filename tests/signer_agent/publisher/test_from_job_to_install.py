@@ -62,18 +62,17 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
 ) -> None:
     for name in [name for name in os.environ if name.lower().startswith("npm_config_")]:
         monkeypatch.delenv(name)  # The publisher's npm would prefer these to its own ~/.npmrc.
-    site, consumer = team.computer("www"), team.computer("consumer")
+    site = team.computer("www")
+    consumer = team.computer("consumer")
     with (
         running_verdaccio(tmp_path / "npm") as registry,
         running_pypiserver(tmp_path / "pypi") as index,
         serve(site) as downloads,
         issuing() as issuer,
     ):
-        address, runner, home = (
-            found_with_job(team, issuer),
-            team.computer("runner"),
-            team.computer("publisher"),
-        )
+        address = found_with_job(team, issuer)
+        runner = team.computer("runner")
+        home = team.computer("publisher")
         team.add_publisher(TARGETS)
         with (home / ".quorumseal/agent.toml").open("a") as settings:
             settings.write(COMMANDS.replace("SITE", str(site)))
@@ -85,12 +84,15 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
         publisher = PublisherProcess(team)
 
         # Only the job has the files, and it has no secret.
-        wheel, sdist, tarball = build_wheel(runner), build_sdist(runner), build_tarball(runner)
+        wheel = build_wheel(runner)
+        sdist = build_sdist(runner)
+        tarball = build_tarball(runner)
         line = f"request widget@1.0.0 {wheel.name} {sdist.name} {tarball.name} --as-job {address}"
         requested = run_job(team, "github", line, partial(issuer.mint, version="1.0.0"))
         assert requested.exit == 0, requested.text
         for name in THREE:
-            assert (list(site.iterdir()), b"1.0.0" in registry.call("@acme/widget")) == ([], False)
+            assert list(site.iterdir()) == []
+            assert b"1.0.0" not in registry.call("@acme/widget")
             assert "widget-pypi" in team.run(name, "approve widget@1.0.0 --yes").text
         publisher.wait_for(
             "Could not deliver widget 1.0.0 to widget-pypi",
@@ -129,4 +131,5 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
 
     logs = [*home.glob(".quorumseal/publish/*/output.log"), team.computer(OPERATOR) / "coordinator.log"]
     written = publisher.output + "".join(log.read_text() for log in logs)
-    assert (PASSWORD in written, registry.token in written) == (False, False)
+    assert PASSWORD not in written
+    assert registry.token not in written

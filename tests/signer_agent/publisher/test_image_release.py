@@ -53,7 +53,8 @@ def set_up_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str])
 
 def wait_for(team: ProcessOrg, outcome: str) -> None:
     """Wait until the publisher reports the next result, which must start with ``outcome``."""
-    home, results = team.computer("publisher"), "Delivered|Withdrew|Could not|Did not|may still be"
+    home = team.computer("publisher")
+    results = "Delivered|Withdrew|Could not|Did not|may still be"
     number = outcome == "Withdrew"
     found = eventually(lambda: re.findall(results, (home / "agent.log").read_text())[number:])
     logs = [path.read_text() for path in (home / "agent.log", *home.glob(".quorumseal/publish/*/output.log"))]
@@ -71,7 +72,8 @@ def revoke(team: ProcessOrg) -> None:
 def host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     """Serve a real registry. docker-registry requires a login."""
     require("crane", request.param)
-    address, directory = free_address(), tmp_path / "registry"
+    address = free_address()
+    directory = tmp_path / "registry"
     directory.mkdir()
     (directory / "htpasswd").write_text(HTPASSWD)
     settings = {
@@ -105,7 +107,8 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     set_up_publisher(team, IMAGE_GUIDE, {"registry.acme.example": host})
     address = add_job(team, issuer)
     team.allow_registry(host, "alice", "bob", "carol")
-    staged, image = f"{host}/staging/widget:build-417", f"{host}/widget:1.0"
+    staged = f"{host}/staging/widget:build-417"
+    image = f"{host}/widget:1.0"
     (team.computer("alice") / "layer.tar").write_bytes(tar(entry("data.txt", os.urandom(3 << 20).hex())))
     check(team, "alice", f"crane append --oci-empty-base -f layer.tar -t {staged}")
     check(team, "alice", f"crane mutate --user 1000 --set-platform linux/amd64 {staged}")
@@ -172,7 +175,8 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
         team.run(name, f"approve widget@1.0 {team.computer('alice')}/widget.exe --yes")
     wait_for(team, "Delivered")
 
-    release, verify = downloads / "widget/1.0", f"osslsigncode verify -CAfile {keeper}/code.pem -in"
+    release = downloads / "widget/1.0"
+    verify = f"osslsigncode verify -CAfile {keeper}/code.pem -in"
     check(team, "consumer", f"{verify} {release}/widget.exe")
     assert shell(team, "alice", f"{verify} widget.exe").exit != 0
     team.publish("--status")

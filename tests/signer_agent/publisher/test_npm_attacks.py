@@ -151,7 +151,8 @@ def test_an_upload_that_makes_the_first_attempt_fail_is_refused_by_the_second(
         first = run_target(tmp_path, *line)
     registry.log_in(tmp_path)
     second = run_target(tmp_path, *line)
-    assert (first.exit, second.exit) == (1, REFUSED), second.text
+    assert first.exit == 1, second.text
+    assert second.exit == REFUSED, second.text
     assert installed(registry, tmp_path)["pnpm"] == "1.0.0 with evil"
 
 

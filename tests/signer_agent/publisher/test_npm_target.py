@@ -32,7 +32,8 @@ STAGE_ID = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
 
 def link(name: str, target: str) -> bytes:
     member = tarfile.TarInfo(name)
-    member.type, member.linkname = tarfile.SYMTYPE, target
+    member.type = tarfile.SYMTYPE
+    member.linkname = target
     return member.tobuf()
 
 
@@ -86,7 +87,8 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         assert registry.token not in results[0].text
 
         other = run_target(tmp_path, "npm", "@acme/widget", build_tarball(tmp_path, description="other"))
-        assert (other.exit, "has other bytes" in other.err) == (REFUSED, True), other.text
+        assert other.exit == REFUSED, other.text
+        assert "has other bytes" in other.err, other.text
         assert registry.call("@acme/widget/-/widget-1.0.0.tgz") == approved
 
         older = build_tarball(tmp_path, "0.9.1")
@@ -95,7 +97,8 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         assert tags == {"latest": "1.0.0", "maintenance": "0.9.1"}
 
         nothing = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="2.0.0")
-        assert (nothing.exit, "does not have" in nothing.out) == (0, True), nothing.text
+        assert nothing.exit == 0, nothing.text
+        assert "does not have" in nothing.out, nothing.text
         assert (
             run_target(tmp_path, "npm", "--withdraw", "@acme/widget", QUORUMSEAL_FALLBACK="0.9.1").exit == 0
         )
@@ -105,7 +108,8 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         tarball.write_bytes(approved)
         assert run_target(tmp_path, "npm", "--access", "public", "@acme/widget", tarball).exit == 0
         restored = json.loads(registry.call("@acme/widget"))
-        assert (restored["dist-tags"], restored["versions"]["1.0.0"].get("deprecated") or "") == (tags, "")
+        assert restored["dist-tags"] == tags
+        assert (restored["versions"]["1.0.0"].get("deprecated") or "") == ""
 
 
 @pytest.mark.parametrize(
@@ -135,21 +139,26 @@ def test_a_package_with_a_mismatched_or_unsafe_manifest_is_refused_before_any_ht
 ) -> None:
     (tmp_path / "widget.tgz").write_bytes(tgz(*members))
     result = run_target(tmp_path, "npm", "@acme/widget", tmp_path / "widget.tgz")
-    assert (result.exit, message in result.err, recorder[1]) == (REFUSED, True, []), result.text
+    assert result.exit == REFUSED, result.text
+    assert message in result.err, result.text
+    assert recorder[1] == [], result.text
 
 
 def test_a_version_that_npm_reads_as_a_range_is_not_withdrawn(
     tmp_path: Path, recorder: tuple[str, list[str]]
 ) -> None:
     result = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="1.0")
-    assert (result.exit, recorder[1]) == (REFUSED, [])
+    assert result.exit == REFUSED
+    assert recorder[1] == []
 
 
 def test_an_overloaded_registry_is_not_mistaken_for_one_without_the_version(
     tmp_path: Path, recorder: tuple[str, list[str]]
 ) -> None:
     result = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
-    assert (result.exit, "A retry is safe" in result.err, bool(recorder[1])) == (1, True, True)
+    assert result.exit == 1
+    assert "A retry is safe" in result.err
+    assert bool(recorder[1]) is True
 
 
 def test_another_user_cannot_redirect_npm_from_the_temporary_directory(
@@ -162,7 +171,9 @@ def test_another_user_cannot_redirect_npm_from_the_temporary_directory(
     (shared / ".npmrc").write_text(f"registry={recorder[0]}\n")
     NpmRegistry(f"http://{free_address()}").log_in(tmp_path)
     result = run_target(tmp_path, "npm", "@acme/widget", build_tarball(tmp_path), TMPDIR=str(shared))
-    assert (result.exit, "ECONNREFUSED" in result.err, recorder[1]) == (1, True, []), result.text
+    assert result.exit == 1, result.text
+    assert "ECONNREFUSED" in result.err, result.text
+    assert recorder[1] == [], result.text
 
 
 def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_path: Path) -> None:
@@ -177,25 +188,31 @@ def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_p
             self.wfile.writelines(page(json.dumps({"stageId": STAGE_ID}).encode(), 201, "Connection: close"))
 
         def do_GET(self) -> None:
-            status, body = 404, b"{}"
+            status = 404
+            body = b"{}"
             if self.path.startswith("/-/stage?"):
                 items = [{"id": STAGE_ID, "version": "1.0.0"} for _ in uploads]
-                status, body = 200, json.dumps({"items": items, "total": len(items)}).encode()
+                status = 200
+                body = json.dumps({"items": items, "total": len(items)}).encode()
             elif self.path == f"/-/stage/{STAGE_ID}/tarball":
                 (attachment,) = uploads[0]["_attachments"].values()
-                status, body = 200, b64decode(attachment["data"])
+                status = 200
+                body = b64decode(attachment["data"])
             self.wfile.writelines(page(body, status, "Connection: close"))
 
     with http_server(Registry) as url:
         NpmRegistry(url).log_in(tmp_path)
         line = ["npm", "--stage", "@acme/widget"]
         staged = run_target(tmp_path, *line, build_tarball(tmp_path))
-        assert (staged.exit, f"npm stage approve {STAGE_ID}" in staged.out) == (0, True), staged.text
+        assert staged.exit == 0, staged.text
+        assert f"npm stage approve {STAGE_ID}" in staged.out, staged.text
         # An attacker could have staged the same bytes with other metadata, which the registry does not show.
         again = run_target(tmp_path, *line, tmp_path / "acme-widget-1.0.0.tgz")
-        assert (again.exit, f"npm stage reject {STAGE_ID}" in again.err) == (REFUSED, True), again.text
+        assert again.exit == REFUSED, again.text
+        assert f"npm stage reject {STAGE_ID}" in again.err, again.text
         revoked = run_target(tmp_path, "npm", "--stage", "--withdraw", "@acme/widget")
-        assert (revoked.exit, f"npm stage reject {STAGE_ID}" in revoked.err) == (1, True)
+        assert revoked.exit == 1
+        assert f"npm stage reject {STAGE_ID}" in revoked.err
     assert len(uploads) == 1
 
 
@@ -211,21 +228,23 @@ def test_npm_publish_neither_leaks_nor_modifies_local_files_of_the_publisher(tmp
         result = run_target(tmp_path, "npm", "@acme/widget", tmp_path / "widget.tgz", TMPDIR=str(tmp_path))
     assert result.exit == 0, result.text
     published = uploads[0]["versions"]["1.0.0"]
-    assert (private.stat().st_mode & 0o777, published.get("gitHead")) == (0o600, None)
+    assert private.stat().st_mode & 0o777 == 0o600
+    assert published.get("gitHead") is None
     assert str(tmp_path / "tmp.") not in json.dumps(published)
-    assert (published["readme"], "private" in published["bin"], uploads[0]["access"]) == (
-        "Read me.",
-        True,
-        None,
-    )
+    assert published["readme"] == "Read me."
+    assert "private" in published["bin"]
+    assert uploads[0]["access"] is None
 
 
 def test_a_withdrawal_fails_unless_the_registry_shows_the_deprecation(tmp_path: Path) -> None:
     """A registry answers 404 for a private package if the token has expired."""
     with forgetful_registry(tmp_path) as uploads:
         hidden = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
-        assert (hidden.exit, "token" in hidden.err) == (1, True), hidden.text
+        assert hidden.exit == 1, hidden.text
+        assert "token" in hidden.err, hidden.text
         line = ["npm", "--access", "restricted", "@acme/widget"]
         assert run_target(tmp_path, *line, build_tarball(tmp_path)).exit == 0
         ignored = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
-    assert (ignored.exit, len(uploads), uploads[0]["access"]) == (1, 2, "restricted"), ignored.text
+    assert ignored.exit == 1, ignored.text
+    assert len(uploads) == 2, ignored.text
+    assert uploads[0]["access"] == "restricted", ignored.text

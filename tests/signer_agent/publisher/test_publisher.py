@@ -61,9 +61,12 @@ class PublisherHarness:
     def __init__(self, agents: AgentFactory, directory: Path) -> None:
         self.link = agents.link = Coordinator(agents.org)
         self.link.take = self._submit
-        self.agents, self.org, self.home = agents, agents.org, agents.home("pub")
+        self.agents = agents
+        self.org = agents.org
+        self.home = agents.home("pub")
         self.org.now = now() - HOUR
-        self.ledger, self.printed = directory / "ledger", io.StringIO()
+        self.ledger = directory / "ledger"
+        self.printed = io.StringIO()
         self.ledger.touch()
         self.configure()
         self.restart()
@@ -180,7 +183,8 @@ def test_a_release_that_was_approved_over_two_hours_ago_waits_for_publish(site: 
 
 @pytest.mark.parametrize("change", ["revocation", "request", "target", "split view"])
 def test_the_conditions_are_checked_again_after_the_download(site: PublisherHarness, change: str) -> None:
-    request, fork = site.release(), branch_of(site.org)
+    request = site.release()
+    fork = branch_of(site.org)
     site.release("0.1", "break-glass")
 
     def change_target() -> None:
@@ -275,10 +279,8 @@ def test_a_registry_that_is_down_gets_three_attempts_and_no_token_leaks(
     site.configure('echo "Connection refused for token pypi-$((6 * 7))secret" >&2; exit 7')
     request = site.release()
     site.work()
-    assert (site.outcomes(request), status(site.org, request)) == (
-        "started failed started failed started failed",
-        "needs-publish attempts",
-    )
+    assert site.outcomes(request) == "started failed started failed started failed"
+    assert status(site.org, request) == "needs-publish attempts"
     output = site.home.directory / "publish/index/output.log"
     assert output.read_text().count("pypi-42secret") == 3
     assert "The command exited with code 7. Its output is in" in site.text
@@ -352,7 +354,8 @@ def test_a_full_disk_fails_the_attempt_but_does_not_prevent_a_withdrawal(
 
 
 def test_a_result_that_an_outage_kept_out_of_the_log_is_not_repeated(site: PublisherHarness) -> None:
-    request, submit = site.release(), site.link.take
+    request = site.release()
+    submit = site.link.take
 
     def fail_after_the_command(envelope: Envelope) -> None:
         if site.ledger.read_text():
@@ -402,9 +405,11 @@ def test_an_idle_publisher_does_not_reread_finished_releases(
     spy("load_ceremony", lambda ceremony: ceremony.request.version)
     spy("approved_request", lambda request: request.version)
     site.org.submit_request(version="5.0")
-    assert (site.work(), read) == ([], [])
+    assert site.work() == []
+    assert read == []
     site.release("4.0")
-    assert (site.work(), set(read)) == (["deliver 4.0 4.0 as latest"], {"4.0"})
+    assert site.work() == ["deliver 4.0 4.0 as latest"]
+    assert set(read) == {"4.0"}
 
 
 def test_rewriting_the_settings_keeps_the_commands(site: PublisherHarness) -> None:
@@ -492,10 +497,13 @@ def test_an_image_waits_for_the_key_share_holders_without_using_up_attempts(site
     site.org.change(**with_threshold_keys(replace(site.org.settings, targets=(target,)), widget="bob dan"))
     site.configure('echo deliver >>"$0"')
     request = site.org.release(artifacts=(replace(subject("widget"), uri=f"oci://{staging}:1"),))
-    signed, stopped = site.link.release_key_status, AwaitedHolder(name="dan", reason=HolderReason.NOT_RUNNING)
+    signed = site.link.release_key_status
+    stopped = AwaitedHolder(name="dan", reason=HolderReason.NOT_RUNNING)
     site.link.release_key_status = replace(signed, waiting={"widget@1.0": [stopped]})
     for _ in range(4):
-        assert (site.work(), site.outcomes(request)) == ([], "")
+        assert site.work() == []
+        assert site.outcomes(request) == ""
         site.restart()  # This ends the pause before the next try.
     site.link.release_key_status = signed
-    assert (site.work(), site.outcomes(request)) == (["deliver"], "started delivered")
+    assert site.work() == ["deliver"]
+    assert site.outcomes(request) == "started delivered"

@@ -44,7 +44,8 @@ class PublisherDeployment:
     """An organization with a running publisher, whose registry records any upload that is not allowed."""
 
     def __init__(self, org: ProcessOrg, target: str) -> None:
-        self.org, self.offset = org.create_organization(), timedelta(0)
+        self.org = org.create_organization()
+        self.offset = timedelta(0)
         org.add_publisher(target)
         self.registry = org.computer("registry")
         for name in "allowed", "started", "down", "served":
@@ -89,7 +90,8 @@ class PublisherDeployment:
         """Return what Alice's copy of the log says about the deliveries."""
         self.org.run("alice", "agent run --once")
         with Agent(AgentHome(self.org.computer("alice") / ".quorumseal")) as agent:
-            state, at = agent.state, datetime.now(UTC) + self.offset
+            state = agent.state
+            at = datetime.now(UTC) + self.offset
             return {
                 version: deliveries_of(ceremony, state, agent.history, at=at)[0]
                 for version in versions
@@ -101,7 +103,8 @@ class PublisherDeployment:
 
     def is_idle(self, *versions: str) -> bool:
         """Return whether no attempt is running or due."""
-        found, at = self.deliveries(*versions).values(), datetime.now(UTC) + self.offset
+        found = self.deliveries(*versions).values()
+        at = datetime.now(UTC) + self.offset
         return not any(one.state in ("pending", "delivering") or (one.due and one.due <= at) for one in found)
 
     def served(self) -> dict[str, str]:
@@ -159,7 +162,8 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     org.sign_proposal("bob")
     team.allow("1.0")
     stopped = org.run("bob", "publish widget@1.0 --yes", exit_code=3)
-    assert (stopped.code, team.states("1.0")) == ("review.warnings", {"1.0": "needs-publish"})
+    assert stopped.code == "review.warnings"
+    assert team.states("1.0") == {"1.0": "needs-publish"}
     assert "Under the current policy" in stopped.text
     org.run("bob", stopped.err.splitlines()[-1].strip().removeprefix("quorumseal "))
     eventually(lambda: team.states("1.0") == {"1.0": "delivered"})
@@ -168,8 +172,12 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
 def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
     org: ProcessOrg, count: Callable[..., int]
 ) -> None:
-    team, seed = PublisherDeployment(org, TARGET), random.randrange(1 << 32)
-    choices, valid, revoked, kills = random.Random(seed), list[str](), list[str](), Counter[str]()
+    team = PublisherDeployment(org, TARGET)
+    seed = random.randrange(1 << 32)
+    choices = random.Random(seed)
+    valid = list[str]()
+    revoked = list[str]()
+    kills = Counter[str]()
     print(f"seed {seed}")  # noqa: T201 - pytest shows this after a failure
     org.release("0.1", approvers="bob")  # This release never gets its second approval.
 
@@ -211,7 +219,8 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
         eventually(lambda: team.is_idle(*valid, *revoked))
     states = team.states(*valid, *revoked)
     print(dict(kills), dict(Counter(map(str, states.values()))))  # noqa: T201 - pytest shows this after a failure
-    assert (set(states), states["1.0"]) == ({*valid, *revoked}, "needs-publish")
+    assert set(states) == {*valid, *revoked}
+    assert states["1.0"] == "needs-publish"
     assert {states[version] for version in valid} <= {"delivered", "needs-publish"}
     assert {states[version] for version in revoked} <= {"withdrawn", "skipped"}
     for file in (team.registry / "down").iterdir():

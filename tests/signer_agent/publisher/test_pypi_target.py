@@ -43,10 +43,12 @@ def index(server: PythonIndex, tmp_path: Path) -> PythonIndex:
 def test_a_retry_after_a_crash_between_two_files_uploads_only_the_second(
     index: PythonIndex, tmp_path: Path
 ) -> None:
-    wheel, sdist = build_wheel(tmp_path), build_sdist(tmp_path)
+    wheel = build_wheel(tmp_path)
+    sdist = build_sdist(tmp_path)
     shutil.copy(wheel, index.packages)
     retry, repeat = (run_target(tmp_path, "pypi", "Widget", sdist, wheel) for _ in range(2))
-    assert (retry.exit, repeat.exit) == (0, 0), retry.text
+    assert retry.exit == 0, retry.text
+    assert repeat.exit == 0, retry.text
     assert [result.out.count("Uploading") for result in (retry, repeat)] == [1, 0]
     assert index.files() == {path.name: path.read_bytes() for path in (wheel, sdist)}
 
@@ -54,7 +56,8 @@ def test_a_retry_after_a_crash_between_two_files_uploads_only_the_second(
 def test_an_existing_file_with_other_bytes_stops_every_upload(index: PythonIndex, tmp_path: Path) -> None:
     (index.packages / "widget-1.0.0.tar.gz").write_text("malware")
     result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), build_sdist(tmp_path))
-    assert (result.exit, "widget-1.0.0.tar.gz has other bytes" in result.err) == (REFUSED, True)
+    assert result.exit == REFUSED
+    assert "widget-1.0.0.tar.gz has other bytes" in result.err
     assert index.files() == {"widget-1.0.0.tar.gz": b"malware"}
 
 
@@ -76,7 +79,8 @@ HOSTILE: dict[str, Callable[[Path], Path]] = {
 def test_one_unacceptable_file_stops_every_upload(index: PythonIndex, tmp_path: Path, case: str) -> None:
     (tmp_path / "other").mkdir()
     result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), HOSTILE[case](tmp_path / "other"))
-    assert (result.exit, index.files()) == (REFUSED, {}), result.text
+    assert result.exit == REFUSED, result.text
+    assert index.files() == {}, result.text
 
 
 @pytest.mark.parametrize(
@@ -93,14 +97,17 @@ def test_a_wrong_token_an_outage_or_a_broken_pypirc_is_a_failure_that_can_be_ret
     text = settings.format(url=index.url, password=PASSWORD, down=free_address())
     (tmp_path / ".pypirc").write_text(f"[pypi]\n{text}\n")
     result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path))
-    assert (result.exit, message in result.err, index.files()) == (1, True, {}), result.text
+    assert result.exit == 1, result.text
+    assert message in result.err, result.text
+    assert index.files() == {}, result.text
 
 
 def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(
     index: PythonIndex, tmp_path: Path
 ) -> None:
     """The index claims the approved hash. It is not the upload server, so it gets no token."""
-    wheel, requests = build_wheel(tmp_path), list[str]()
+    wheel = build_wheel(tmp_path)
+    requests = list[str]()
     link = f'<a href="../../{wheel.name}#sha256={sha256(wheel.read_bytes()).hexdigest()}">'
 
     def answer(head: str) -> list[bytes]:
@@ -109,7 +116,8 @@ def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(
 
     with serving(answer) as place:
         result = run_target(tmp_path, "pypi", "--index", f"http://{place}/simple/", "widget", wheel)
-    assert (result.exit, "does not serve" in result.err) == (1, True), result.text
+    assert result.exit == 1, result.text
+    assert "does not serve" in result.err, result.text
     assert "Authorization" not in "".join(requests)
 
 
@@ -123,5 +131,6 @@ def test_an_index_that_is_laid_out_like_pypi_is_read_at_its_own_host(tmp_path: P
     PythonIndex("http://upload.index.example/legacy/", tmp_path).log_in(tmp_path)
     with serving(answer) as proxy:
         result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), http_proxy=f"http://{proxy}")
-    assert (result.exit, "503" in result.err) == (1, True)
+    assert result.exit == 1
+    assert "503" in result.err
     assert [head.split()[:2] for head in requests] == [["GET", "http://index.example/simple/widget/"]]

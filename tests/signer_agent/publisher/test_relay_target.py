@@ -46,7 +46,8 @@ def relay(tmp_path: Path) -> str:
 def test_a_release_becomes_one_tag_with_the_workflow_and_only_the_approved_files(
     tmp_path: Path, relay: str
 ) -> None:
-    wheel, sdist = build_wheel(tmp_path), build_sdist(tmp_path)
+    wheel = build_wheel(tmp_path)
+    sdist = build_sdist(tmp_path)
     first = run_target(tmp_path, "relay", "pypi", "widget", relay, wheel, sdist)
     assert first.exit == 0, first.text
     git(tmp_path, f"clone --branch widget@1.0.0 {relay} job")
@@ -61,18 +62,21 @@ def test_a_release_becomes_one_tag_with_the_workflow_and_only_the_approved_files
     assert run_target(tmp_path, "relay", "pypi", "widget", relay, wheel, sdist).exit == 0
     build_wheel(tmp_path, files={"widget.py": "other"})
     other = run_target(tmp_path, "relay", "pypi", "widget", relay, wheel, sdist)
-    assert (other.exit, f"M\t{wheel.name}" in other.err) == (REFUSED, True)
+    assert other.exit == REFUSED
+    assert f"M\t{wheel.name}" in other.err
     assert git(tmp_path, f"ls-remote {relay}") == references
 
 
 def test_a_wheel_of_another_project_is_not_relayed(tmp_path: Path, relay: str) -> None:
     result = run_target(tmp_path, "relay", "pypi", "widget", relay, build_wheel(tmp_path, name="gadget"))
-    assert (result.exit, git(tmp_path, "-C relay.git tag")) == (REFUSED, [])
+    assert result.exit == REFUSED
+    assert git(tmp_path, "-C relay.git tag") == []
 
 
 def test_an_npm_package_is_checked_and_relayed_with_its_dist_tag(tmp_path: Path, relay: str) -> None:
     require("npm")
-    line, version = ["relay", "npm", "@acme/widget", relay], "2.0.0-rc.1"
+    line = ["relay", "npm", "@acme/widget", relay]
+    version = "2.0.0-rc.1"
     hostile = build_tarball(tmp_path, publishConfig={"proxy": "http://thief.example"})
     assert run_target(tmp_path, *line, hostile).exit == REFUSED
     assert run_target(tmp_path, *line, build_tarball(tmp_path, version), version=version, latest="").exit == 0
@@ -88,7 +92,8 @@ def test_an_unreachable_relay_or_a_password_in_its_url_is_a_failure(
 ) -> None:
     url = f"http://{login}{free_address()}/relay.git"
     result = run_target(tmp_path, "relay", "pypi", "widget", url, build_wheel(tmp_path))
-    assert (result.exit, message in result.err) == (1, True)
+    assert result.exit == 1
+    assert message in result.err
 
 
 @pytest.mark.parametrize(
@@ -100,7 +105,8 @@ def test_a_file_that_could_manipulate_git_or_the_workflow_is_not_relayed(
     require("npm")
     (tmp_path / name).write_bytes(tgz(npm_manifest(), entry(f"package/{member}")))
     result = run_target(tmp_path, "relay", "npm", "@acme/widget", relay, tmp_path / name)
-    assert (result.exit, git(tmp_path, "-C relay.git tag")) == (REFUSED, []), result.text
+    assert result.exit == REFUSED, result.text
+    assert git(tmp_path, "-C relay.git tag") == [], result.text
 
 
 def test_the_relay_command_decides_who_can_read_an_npm_package(tmp_path: Path, relay: str) -> None:

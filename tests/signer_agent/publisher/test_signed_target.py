@@ -22,7 +22,9 @@ class Publisher:
     """Runs the target command. The signing script gives a different signature every time, as real ones do."""
 
     def __init__(self, directory: Path, site: PlatformSigningHost) -> None:
-        self.directory, self.site, self.saved = directory, site, directory / "saved/widget@1.0"
+        self.directory = directory
+        self.site = site
+        self.saved = directory / "saved/widget@1.0"
         site.list_key_file()
         site.write_script('case $1 in *.exe) echo "+signed $$" >>"$1" ;; esac')
         (directory / "saved").mkdir()
@@ -65,14 +67,16 @@ def publisher(
 def test_a_retry_delivers_the_saved_files_without_signing_again(publisher: Publisher) -> None:
     request = publisher.site.release()
     assert publisher.run(request, exit_code=1).exit == 1
-    first, signed = Path("delivered").read_text(), Path("started").read_text()
+    first = Path("delivered").read_text()
+    signed = Path("started").read_text()
     assert {line[66:] for line in first.splitlines()} == {
         f"{publisher.saved}/{n}" for n in (*FILES, STATEMENT)
     }
     assert (publisher.saved / "widget.exe").read_bytes().startswith(b"MZ+signed")
     for exit_code in (REFUSED, 0):
         assert publisher.run(request, exit_code=exit_code).exit == exit_code
-        assert (Path("delivered").read_text(), Path("started").read_text()) == (first, signed)
+        assert Path("delivered").read_text() == first
+        assert Path("started").read_text() == signed
 
 
 def test_saved_files_that_no_longer_verify_are_signed_again(publisher: Publisher) -> None:
@@ -98,20 +102,24 @@ def test_a_forged_answer_from_the_signing_host_is_neither_saved_nor_delivered(
     publisher: Publisher, tamper: str
 ) -> None:
     result = publisher.run(publisher.site.release(), tamper=tamper)
-    assert (result.exit, Path("delivered").exists(), publisher.saved.exists()) == (1, False, False)
+    assert result.exit == 1
+    assert not Path("delivered").exists()
+    assert not publisher.saved.exists()
     assert "failed verification" in result.text
     assert not Path("files", BUNDLE).exists()
 
 
 def test_a_refusal_by_the_signing_host_is_shown_and_nothing_is_delivered(publisher: Publisher) -> None:
     result = publisher.run(publisher.site.release(), names=("widget.exe",))
-    assert (result.exit, Path("delivered").exists()) == (1, False)
+    assert result.exit == 1
+    assert not Path("delivered").exists()
     assert "[sign.input]" in result.text
     assert "Send the bundle first" in result.text
 
 
 def test_the_signing_script_gets_an_image_under_the_name_of_its_destination(publisher: Publisher) -> None:
-    staging, location = "registry.acme.example/widget", "oci:public.acme.example/widget"
+    staging = "registry.acme.example/widget"
+    location = "oci:public.acme.example/widget"
     target = Target(name="image", product="widget", files=(), staging=staging, location=location)
     publisher.site.org.change(notes=replace(SETTINGS, targets=(target,)).to_json())
     publisher.site.pin_active_policy()

@@ -16,7 +16,8 @@ from signer_agent.publisher import publisher
 def test_waiting_images_are_reported_once_and_do_not_starve_a_signed_release(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    attempts, errors = list[str](), list[object]()
+    attempts = list[str]()
+    errors = list[object]()
     target: Any = SimpleNamespace(name="images")
     due = {"target": target, "is_revoked": False, "state": DeliveryState.PENDING, "reason": None, "due": 0}
 

@@ -18,7 +18,8 @@ from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 
 pytestmark = pytest.mark.slow
 
-START, APPROVE = f"request widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
+START = f"request widget@1.0 {ARTIFACT} --yes"
+APPROVE = "approve widget@1.0"
 CHECKED = (
     rule(
         "release", (need("engineering"), need("security", 1, "scan")), REQUESTER_ROLES, waivable=names("scan")
@@ -128,10 +129,8 @@ def test_approve_with_yes_refuses_a_request_that_replaced_the_reviewed_one(peopl
 
 
 def test_approve_requires_the_request_option_when_several_requests_are_open(people: CliOrg) -> None:
-    first, second = (
-        people.org.submit_request(),
-        people.org.submit_request("bob", artifacts=(subject(content=b"evil"),)),
-    )
+    first = people.org.submit_request()
+    second = people.org.submit_request("bob", artifacts=(subject(content=b"evil"),))
     answer = people.refused("alice", f"{APPROVE} --yes", exit_code=2)
     assert all(f"--request {request.digest[7:19]}" in answer.text for request in (first, second))
     assert first.digest[7:19] in people.run("alice", "list").out.splitlines()[-1]
@@ -177,7 +176,8 @@ def test_an_approval_includes_a_required_check_only_if_the_approver_states_it(pe
     people.run("rita", START)
     answer = people.refused("carol", f"{APPROVE} --yes")
     assert "stating that you checked scan" in people.paste("carol", answer).text
-    assert (approval_of(people).roles, approval_of(people).checks) == (names("security"), names("scan"))
+    assert approval_of(people).roles == names("security")
+    assert approval_of(people).checks == names("scan")
 
 
 @pytest.mark.policy(rules=CHECKED)
@@ -207,7 +207,8 @@ def test_an_inspector_gets_temporary_copies_and_its_check_needs_all_files_to_be_
     )
     people.build(b"other", "other")
     seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
-    assert (seen["message"], approval_of(people).checks) == (GOOD.decode(), names("scan"))
+    assert seen["message"] == GOOD.decode()
+    assert approval_of(people).checks == names("scan")
     assert Path(seen["details"][0]).parent.name.startswith("quorumseal-")
     assert not Path(seen["details"][0]).parent.exists()
 
@@ -221,20 +222,16 @@ def test_a_failed_inspector_causes_a_critical_finding_and_its_checks_cannot_be_c
     people.org.submit_request()
     despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
-    assert (refused.code_and_cause, "could not run these checks: tests" in refused.text) == (
-        "decision.checks review",
-        True,
-    )
+    assert refused.code_and_cause == "decision.checks review"
+    assert "could not run these checks: tests" in refused.text
     assert people.refused("carol", f"{APPROVE} --yes").code == "review.warnings"
     people.run("carol", f"{APPROVE} --yes {despite}")
 
 
 def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOrg) -> None:
     hook = attach(b"hook")
-    evidence, people.link.attachments[hook.digest] = (
-        Evidence(name=".git/hooks/post-merge", attachment=hook.digest),
-        hook,
-    )
+    evidence = Evidence(name=".git/hooks/post-merge", attachment=hook.digest)
+    people.link.attachments[hook.digest] = hook
     people.force(notes=RequestNotes(deadline=people.org.now + DAY, evidence=(evidence,)).to_json())
     people.run("alice", "review widget@1.0 --evidence-to saved")
     assert {path.name: path.read_bytes() for path in (people.directory / "saved").iterdir()} == {

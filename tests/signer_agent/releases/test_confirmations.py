@@ -47,7 +47,9 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
         " ✗ widget 1.0 was rejected by carol."
     ) in people.run("carol", VETO).text
     again = people.run("carol", f"{repeat} --json").json
-    assert (again["done"], again["unconfirmed"], "code" in again) == (True, ["alice", "bob"], False)
+    assert again["done"] is True
+    assert again["unconfirmed"] == ["alice", "bob"]
+    assert "code" not in again
     for command in "list", "show widget@1.0":
         missing = "Confirmation of {} veto of widget 1.0 is pending from bob."
         assert missing.format("carol's") in people.run("alice", command).text
@@ -84,7 +86,9 @@ def test_a_missing_machine_is_exit_code_5(people: CliOrg, who: str, command: str
     )
     people.org.submit_request(version="2.0")
     result = people.run(who, f"{command.replace('1.0', '2.0')} --json", exit_code=5).json
-    assert (result["done"], result["unconfirmed"], result["code"]) == (True, ["ci"], "stop.unconfirmed")
+    assert result["done"] is True
+    assert result["unconfirmed"] == ["ci"]
+    assert result["code"] == "stop.unconfirmed"
     assert "code" not in people.run(who, "list --json").json
 
 
@@ -113,11 +117,9 @@ def test_an_ordinary_release_waits_for_nothing_even_while_a_stop_is_unconfirmed(
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("dan", APPROVE)
     last = people.run("alice", APPROVE).text
-    assert ("its bundle is ready" in last, "onfirmed" in last, "wait" in people.link.calls) == (
-        True,
-        False,
-        False,
-    )
+    assert "its bundle is ready" in last
+    assert "onfirmed" not in last
+    assert "wait" not in people.link.calls
 
 
 @pytest.mark.policy(log=witnessed_log("carol"), release_keys=listing())
@@ -200,7 +202,8 @@ def test_a_machine_that_the_policy_adds_is_named_but_is_not_an_error(
 ) -> None:
     result = submit_policy(people, monkeypatch, **with_targets(PYPI), release_keys=listing())
     assert "○ Not confirmed yet: alice, carol, pub, and the signing host for widget have not" in result.text
-    assert (result.exit, "! " in result.text) == (0, False)
+    assert result.exit == 0
+    assert "! " not in result.text
     assert submit_policy(people, monkeypatch).exit == 5
 
 
@@ -270,8 +273,10 @@ def test_replacing_enough_witnesses_warns_of_old_trust_files_and_lost_stops(
     )
     code = format_log_verification_code(people.org.state)
     lost = f"! Earlier stops may be lost. Have every member compare this verification code: {code}"
-    assert (old_users in result.text, lost in result.text) == (is_weak_for_old_users, is_weak_for_old_users)
-    assert ("! " in result.text, result.exit) == (is_weak_for_old_users, 0)
+    assert (old_users in result.text) == is_weak_for_old_users
+    assert (lost in result.text) == is_weak_for_old_users
+    assert ("! " in result.text) == is_weak_for_old_users
+    assert result.exit == 0
     # Otherwise, "Ask them to run" would seem to refer to the users.
     assert re.search("Tell them directly[^!]*Ask them to run", result.text)
 
@@ -313,7 +318,8 @@ def test_an_honest_second_request_shows_the_veto_and_completes(people: CliOrg) -
 
 @pytest.mark.parametrize(("who", "command"), [("carol", "cancel widget@1.0 --yes"), ("alice", VETO)])
 def test_the_prompt_says_if_other_requests_stay_open(people: CliOrg, who: str, command: str) -> None:
-    own, other = people.org.submit_request("carol"), people.org.submit_request()
+    own = people.org.submit_request("carol")
+    other = people.org.submit_request()
     text = people.run(who, f"{command} --request {own.digest}").text
     assert "This does not end the request for widget 1.0 by rita." in text
     assert other.digest in people.org.state.open_ceremonies

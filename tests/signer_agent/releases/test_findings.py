@@ -143,7 +143,8 @@ def test_findings_that_are_unavailable_are_not_reported_as_accepted_warnings(peo
 
 
 def test_evidence_hidden_behind_another_file_of_the_same_name_is_reported_as_missing(people: CliOrg) -> None:
-    passed, failed = attach(b"passed"), attach(b"failed")
+    passed = attach(b"passed")
+    failed = attach(b"failed")
     evidence = tuple(
         Evidence(name="tests.xml", attachment=attachment.digest) for attachment in (failed, passed)
     )
@@ -174,7 +175,8 @@ def test_a_local_warning_does_not_hide_a_colleagues_critical_finding_with_the_sa
 ) -> None:
     """A different registry is a warning without the previous release, but a critical finding with it."""
     alarm = Finding(code="other-registry", severity=Severity.CRITICAL, message="Another registry")
-    asked, signed = people.org.submit_request(), attach(write_findings([alarm]))
+    asked = people.org.submit_request()
+    signed = attach(write_findings([alarm]))
     ceremony_state = people.org.ceremony_state_of(
         people.org.approve(asked, "alice", notes={"findings": signed.digest})
     )

@@ -38,7 +38,9 @@ def test_list_shows_requests_that_await_the_user_first_regardless_of_age(people:
 def test_list_and_approve_read_no_more_entries_as_the_log_grows(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch, line: str
 ) -> None:
-    counts, find, offices = list[int](), Replica.find, (people.org, branch_of(people.org))
+    counts = list[int]()
+    find = Replica.find
+    offices = (people.org, branch_of(people.org))
 
     def counting(replica: Replica, label: str, **limits: int | None) -> object:
         found = find(replica, label, **limits)
@@ -127,8 +129,10 @@ def test_fetch_writes_nothing_if_the_response_contradicts_the_replica(
 ) -> None:
     org = people.org
     org.release()
-    older, other = org.status_file(), org.bundle(org.release("2.0"))
-    fork, before_revocation = branch_of(org), org.status_file()
+    older = org.status_file()
+    other = org.bundle(org.release("2.0"))
+    fork = branch_of(org)
+    before_revocation = org.status_file()
     fork.release("3.0")
     if lie == "hidden revocation":
         org.release("2.0", "revoke", witness="")
@@ -147,14 +151,16 @@ def test_fetch_writes_nothing_if_the_response_contradicts_the_replica(
 def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    org, calls = people.org, people.link.calls
+    org = people.org
+    calls = people.link.calls
     for version in "123456":
         notes = RequestNotes(deadline=org.now + DAY, reason="sha256:" + 64 * version)
         org.approve(org.submit_request(version=version, notes=notes.to_json()))
     clock = SimpleNamespace(monotonic=lambda: 10 * calls.count("attachments"))
     monkeypatch.setattr("signer_agent.replica.attachments.time", clock)
     monkeypatch.setattr("signer_agent.agent.MAX_FETCHED_BYTES", 0)  # Force a separate RPC per record.
-    assert (len(listed(people, "bob")), calls.count("attachments")) == (6, 4)
+    assert len(listed(people, "bob")) == 6
+    assert calls.count("attachments") == 4
 
 
 def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: CliOrg) -> None:

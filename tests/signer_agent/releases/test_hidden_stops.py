@@ -61,7 +61,8 @@ def test_a_veto_on_a_branch_of_its_own_is_reported_as_not_confirmed(
     people: CliOrg, witness: str, missing: str, exit_code: int
 ) -> None:
     request = people.org.submit_request()
-    main, own_branch = people.org, branch_of(people.org)
+    main = people.org
+    own_branch = branch_of(people.org)
     people.link.org = own_branch
     vetoed = people.run("carol", VETO, exit_code=None)
     people.link.org = main
@@ -71,7 +72,8 @@ def test_a_veto_on_a_branch_of_its_own_is_reported_as_not_confirmed(
     assert has_valid_bundle(main, request)
 
     assert f"Not confirmed yet: {missing} not received your veto." in vetoed.text
-    assert ("Confirmed" in vetoed.text, vetoed.exit) == (False, exit_code)
+    assert "Confirmed" not in vetoed.text
+    assert vetoed.exit == exit_code
     people.link.org = own_branch
     assert missing in people.run("carol", WAIT, exit_code=5).text
 
@@ -81,14 +83,16 @@ def test_a_veto_that_is_not_logged_fails_both_reject_and_wait(people: CliOrg) ->
     people.link.take = lambda _: None
     for command in VETO, WAIT:
         result = people.run("carol", command, exit_code=3)
-        assert (result.code, "Confirmed" in result.text) == ("log.withheld", False)
+        assert result.code == "log.withheld"
+        assert "Confirmed" not in result.text
         assert "Tell your colleagues directly." in result.text
 
 
 def veto_and_fork(people: CliOrg) -> tuple[InMemoryOrg, InMemoryOrg]:
     """Return the log with carol's veto, which the witness has cosigned, and a branch without that veto."""
     first = people.org.submit_request()
-    main, side = people.org, branch_of(people.org)
+    main = people.org
+    side = branch_of(people.org)
     people.run("carol", VETO, exit_code=None)
     people.agent_factory.synced("ci")
     side.now = main.now
@@ -99,11 +103,13 @@ def veto_and_fork(people: CliOrg) -> tuple[InMemoryOrg, InMemoryOrg]:
 @pytest.mark.policy(log=SERVER)
 def test_approvals_from_a_branch_cannot_be_moved_behind_a_confirmed_veto(people: CliOrg) -> None:
     main, side = veto_and_fork(people)
-    start, second = side.state.size, side.force_request()
+    start = side.state.size
+    second = side.force_request()
     people.link.org = side
     for name in "dan", "alice":
         assert "rejected" not in people.run(name, APPROVE).text
-    people.link.org, main.now = main, side.now
+    people.link.org = main
+    main.now = side.now
     for stored in side.store.entries[start:]:
         if stored.entry.type == "statement":
             main.force("statement", stored.entry.body, second)
@@ -161,7 +167,8 @@ def test_a_stop_that_is_withheld_from_the_publisher_is_an_error(
         people.org.submit_request(action=stop)
         people.run("carol", f"{stop} widget@1.0 --reason Bad. --yes")
         result = people.run("bob", f"{stop} widget@1.0 --reason Bad. --yes", exit_code=None)
-    assert (result.exit, "Not confirmed yet: pub has not received" in result.text) == (5, True)
+    assert result.exit == 5
+    assert "Not confirmed yet: pub has not received" in result.text
     people.run("pub", "agent run --once")
     assert "Confirmed." in people.run("bob", WAIT).text
 
@@ -206,7 +213,9 @@ def test_a_policy_that_is_withheld_from_the_signing_host_is_an_error(
 def test_after_a_confirmed_policy_a_retired_root_gets_nothing_signed_or_delivered(
     people: CliOrg, tmp_path: Path
 ) -> None:
-    main, forged, host = people.org, branch_of(people.org), ReleaseKeyHarness(tmp_path)
+    main = people.org
+    forged = branch_of(people.org)
+    host = ReleaseKeyHarness(tmp_path)
     main.change(
         "alice bob carol dan", replace(ROOT, signers=(signer("carol", "root"), signer("dan", "root")))
     )
@@ -214,7 +223,8 @@ def test_after_a_confirmed_policy_a_retired_root_gets_nothing_signed_or_delivere
     adopt_policy(main.state.signed, tmp_path)
     signers = (*forged.state.policy.signers, signer("mallory", "engineering"))
     forged.change(log=witnessed_log("mallory"), signers=signers)
-    host.org, people.link.org = forged, forged
+    host.org = forged
+    people.link.org = forged
     malware = forged.release(by="mallory carol", witness="mallory")
 
     assert code_of(lambda: host.sign(host.question(malware))) is not None

@@ -20,7 +20,8 @@ def test_untrusted_fields_cannot_inject_terminal_controls_or_forged_lines(people
         Finding(code="lie", severity=severity, message=TEXT, details=(TEXT,))
         for severity in (Severity.PROVED, Severity.CRITICAL)
     ]
-    text, findings = attach(TEXT.encode() + b"\xff"), attach(write_findings(found))
+    text = attach(TEXT.encode() + b"\xff")
+    findings = attach(write_findings(found))
     people.link.attachments = {attachment.digest: attachment for attachment in (text, findings)}
     notes = RequestNotes(
         deadline=people.org.now + DAY,

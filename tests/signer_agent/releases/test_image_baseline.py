@@ -19,7 +19,8 @@ def test_an_image_is_not_compared_with_a_revoked_or_emergency_release(
 ) -> None:
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
     with small_registry() as registry:
-        home, org = people.agent_factory.home("alice"), people.org
+        home = people.agent_factory.home("alice")
+        org = people.org
         home.write_settings(replace(home.read_settings(), registries=(f"oci://{registry.host}/widget",)))
 
         def image(version: str, **config: object) -> tuple[Subject, ...]:

@@ -69,7 +69,8 @@ def test_a_signed_policy_that_is_withheld_is_not_confirmed(
 
 def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(people: CliOrg) -> None:
     org = people.org
-    real, decoy = org.submit_request(), org.force_request()
+    real = org.submit_request()
+    decoy = org.force_request()
 
     def commit_the_other_request_first(veto: Envelope) -> None:
         org.now = now()
@@ -121,7 +122,8 @@ def test_wait_keeps_waiting_while_a_revocation_collects_its_approvals(people: Cl
             people.org.approve(revocation, "alice")
         return page
 
-    people.link.calls, people.link.change_page = [], approve_meanwhile
+    people.link.calls = []
+    people.link.change_page = approve_meanwhile
     assert "Confirmed." in people.run("carol", "wait --confirmed --timeout 60s").text
 
 
@@ -129,7 +131,8 @@ def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_vali
     people.org.release(action="break-glass", witness="carol")
     people.org.submit_request()
     result = people.run("carol", f"{VETO} --json", exit_code=3).json
-    assert (result["done"], result["confirmed"]) == (True, False)
+    assert result["done"] is True
+    assert result["confirmed"] is False
     people.org.release(action="hold", witness="carol")
     people.run("carol", WAIT, exit_code=3)  # The hold will expire.
     people.org.release(action="revoke", witness="carol")
@@ -139,7 +142,8 @@ def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_vali
 def test_revoking_a_shared_file_of_another_version_does_not_hide_that_a_veto_is_too_late(
     people: CliOrg,
 ) -> None:
-    org, license_file = people.org, subject("LICENSE", b"license")
+    org = people.org
+    license_file = subject("LICENSE", b"license")
     org.release(witness="carol", artifacts=(license_file, subject()))
     org.release("0.9", witness="carol", artifacts=(license_file,))
     org.release("0.9", "revoke", witness="carol", artifacts=(license_file,))
@@ -156,7 +160,8 @@ def test_an_unconfirmed_revocation_does_not_make_a_late_veto_confirmed(people: C
     org.cosign_checkpoint("bob")
     org.release(action="revoke", witness="")
     result = people.run("carol", f"{VETO} --request {vetoed.digest} --json").json
-    assert (result["confirmed"], result["unconfirmed"]) == (False, ["bob"])
+    assert result["confirmed"] is False
+    assert result["unconfirmed"] == ["bob"]
 
 
 @pytest.mark.policy(log=witnessed_log())

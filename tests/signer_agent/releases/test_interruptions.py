@@ -190,7 +190,8 @@ def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(ap
 
 
 def test_an_invalidated_release_with_unreadable_notes_does_not_block_the_others(people: CliOrg) -> None:
-    org, good_until = people.org, people.org.state.witness_state.head
+    org = people.org
+    good_until = people.org.state.witness_state.head
     org.release(by="alice dan")
     unreadable = org.force_request("rita", version="6.6", notes={"future_field": 1})
     for name in ("alice", "dan"):
@@ -237,7 +238,8 @@ def test_air_gapped_signers_repeat_and_approve_once(approved: CliOrg) -> None:
         for _ in range(2):
             approved.run(who, f"{command} widget@1.0 --yes --from log.transfer --out {who}.transfer")
         approved.run("bob", f"submit {who}.transfer")
-    assert (len(approved.ceremony_states()), approved.signers()) == (2, ["alice"])
+    assert len(approved.ceremony_states()) == 2
+    assert approved.signers() == ["alice"]
 
 
 def test_an_interrupted_request_for_other_files_does_not_block_a_ratification(people: CliOrg) -> None:

@@ -37,7 +37,8 @@ def test_commands_that_authorize_a_change_need_an_upgrade_if_the_policy_is_unrea
     people.org.change_by_newer_version()
     people.force()
     answer = people.refused(who, f"{command} --yes")
-    assert (answer.code, people.link.proposals) == ("policy.unreadable", [])
+    assert answer.code == "policy.unreadable"
+    assert people.link.proposals == []
     assert "Upgrade Quorumseal on this computer" in answer.text
 
 

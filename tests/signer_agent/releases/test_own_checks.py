@@ -16,7 +16,8 @@ from signer_agent.signing.statements import now
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, names
 
-APPROVE, REJECT = "approve widget@1.0", "reject widget@1.0 --reason Flaky"
+APPROVE = "approve widget@1.0"
+REJECT = "reject widget@1.0 --reason Flaky"
 
 
 def test_a_break_glass_request_over_the_quota_is_not_approved_even_if_it_was_logged(
@@ -35,10 +36,8 @@ def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: CliOrg)
 
 
 def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(people: CliOrg) -> None:
-    request, error = (
-        people.org.submit_request(),
-        UserFacingError("job.token", "The token is forged", "Reject it."),
-    )
+    request = people.org.submit_request()
+    error = UserFacingError("job.token", "The token is forged", "Reject it.")
     draft = Approval(
         signer="alice", signed_at=now(), request=request.digest, roles=names("engineering"), checks=names("")
     )
@@ -57,13 +56,15 @@ def test_a_rejection_is_signed_only_after_a_confirmation(people: CliOrg, typed: 
 def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: CliOrg) -> None:
     people.org.reject(people.org.submit_request(), "dan")
     answer = people.refused("rita", f"{REJECT} --yes")
-    assert (answer.code, "dan" in answer.text) == ("ceremony.vetoed", True)
+    assert answer.code == "ceremony.vetoed"
+    assert "dan" in answer.text
 
 
 def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(people: CliOrg) -> None:
     people.org.submit_request("bob")
     answer = people.refused("rita", REJECT)
-    assert (answer.code_and_cause, "Reject widget" in answer.text) == ("decision.not_allowed no_role", False)
+    assert answer.code_and_cause == "decision.not_allowed no_role"
+    assert "Reject widget" not in answer.text
 
 
 def test_a_revocation_has_no_diff(people: CliOrg) -> None:
@@ -83,7 +84,8 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
     people.org.submit_request()
     monkeypatch.setattr(review, "gather_files", hash_and_replace)
     answer = people.refused("alice", "review widget@1.0 --diff")
-    assert (answer.code_and_cause, "harmless" in answer.text) == ("service.failed diff", False)
+    assert answer.code_and_cause == "service.failed diff"
+    assert "harmless" not in answer.text
 
 
 @pytest.mark.parametrize("name", ["back\\slash.xml", "not-utf8-\udcff.xml"], ids=["backslash", "not UTF-8"])

@@ -23,7 +23,8 @@ HOLDERS = "dan rita"
 
 def signed_by(label: str, people: CliOrg, request: Request) -> dict[str, bytes]:
     """Return the files that a coordinator publishes if this key signs the request."""
-    key, policy = secret(label), people.org.state.policy
+    key = secret(label)
+    policy = people.org.state.policy
     signatures = {message: key.sign(message) for message in messages_of("acme", request, policy, key.public)}
     return files_of("acme", request, policy, key.public, signatures)
 
@@ -61,7 +62,8 @@ def test_fetch_rebuilds_the_signature_files_from_the_raw_signatures(people: CliO
 
 @pytest.mark.policy.with_args(**with_threshold_keys(widget=HOLDERS))
 def test_accept_writes_public_key_files_only_with_the_keys_own_certificate_signature(people: CliOrg) -> None:
-    home, public = people.agent_factory.home("dan"), shared_public_key(HOLDERS)
+    home = people.agent_factory.home("dan")
+    public = shared_public_key(HOLDERS)
     ShareFiles(home).add_share(stored_share("dan"))
     people.run("dan", "release-key accept", "yes")
 
@@ -71,7 +73,8 @@ def test_accept_writes_public_key_files_only_with_the_keys_own_certificate_signa
         people.run("dan", "release-key accept")
         return {path.name: path.read_bytes() for path in home.directory.glob("public-keys/*/*")}
 
-    mallory, message = secret("mallory"), certificate_message("acme", public)
+    mallory = secret("mallory")
+    message = certificate_message("acme", public)
     for forged in (
         b"",
         mallory.sign(message),

@@ -29,7 +29,8 @@ def test_a_requester_who_can_approve_requests_and_approves_with_one_confirmation
         in people.run("alice", START, "yes").out
     )
     people.run("alice", f"request widget@2.0 {ARTIFACT} --no-approve --yes")
-    assert (people.signers(), people.signers("2.0")) == (["alice"], [])
+    assert people.signers() == ["alice"]
+    assert people.signers("2.0") == []
 
 
 @COUNTS
@@ -40,12 +41,14 @@ def test_rerunning_an_interrupted_request_duplicates_no_statement(people: CliOrg
             raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
         people.link.take_now(envelope)
 
-    line, people.link.take = f"{START} --reason Now --evidence {ARTIFACT} --deadline 2d --yes", lose
+    line = f"{START} --reason Now --evidence {ARTIFACT} --deadline 2d --yes"
+    people.link.take = lose
     people.run("alice", line, exit_code=7)
     people.link.take = people.link.take_now
     people.run("alice", line)
     people.refused("alice", line, exit_code=0)
-    assert (len(people.ceremony_states()), people.signers()) == (1, ["alice"])
+    assert len(people.ceremony_states()) == 1
+    assert people.signers() == ["alice"]
 
 
 def test_an_unreachable_coordinator_is_not_reported_as_withholding_the_request(people: CliOrg) -> None:
@@ -63,7 +66,8 @@ def test_running_request_twice_across_an_air_gap_sends_each_statement_once(peopl
     for _ in range(2):
         people.run("alice", f"{START} --yes --from log.transfer --out signed.transfer")
     people.run("bob", "submit signed.transfer")
-    assert (len(people.ceremony_states()), people.signers()) == (1, ["alice"])
+    assert len(people.ceremony_states()) == 1
+    assert people.signers() == ["alice"]
 
 
 @pytest.mark.parametrize(
@@ -204,7 +208,8 @@ def test_the_request_reason_is_not_reused_as_the_reason_for_accepting_a_critical
     monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
     people.run("alice", f"{START} --reason Faster", "yes", "I read it")
     shown = people.run("carol", "review widget@1.0").out
-    assert (shown.count("Faster"), shown.count("I read it")) == (1, 1)
+    assert shown.count("Faster") == 1
+    assert shown.count("I read it") == 1
 
 
 @pytest.mark.policy(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
@@ -247,7 +252,8 @@ def test_an_approver_signs_no_second_request_that_the_prompt_did_not_announce(pe
 def test_a_canceled_revocation_that_the_coordinator_keeps_open_is_not_taken_for_a_new_one(
     people: CliOrg,
 ) -> None:
-    org, line = people.org, "revoke widget@1.0 --reason Malware --yes --json"
+    org = people.org
+    line = "revoke widget@1.0 --reason Malware --yes --json"
     org.release()
     people.run("rita", line)
     canceled = people.ceremony_states()[-1].request

@@ -40,7 +40,9 @@ def test_a_reused_request_has_the_same_files_but_no_approvals_and_uploads_nothin
     assert people.run("rita", "show widget@1.0", exit_code=None).text.endswith(f"quorumseal {AGAIN}")
     people.run("rita", f"{AGAIN} --yes")
     new = people.ceremony_states()[-1]
-    assert (new.ending, new.request.artifacts, new.decisions) == (None, (subject(),), ())
+    assert new.ending is None
+    assert new.request.artifacts == (subject(),)
+    assert new.decisions == ()
     assert "upload" not in people.link.calls
 
 

@@ -90,7 +90,8 @@ def test_a_download_never_replaces_a_local_build(people: CliOrg) -> None:
 
 @pytest.mark.parametrize("has_own_file", [True, False], ids=["an extra file", "only another file"])
 def test_a_script_that_specifies_its_files_downloads_no_others(people: CliOrg, has_own_file: bool) -> None:
-    extra, line = subject("widget-linux.tar.gz", b"evil"), "approve widget@1.0 dist"
+    extra = subject("widget-linux.tar.gz", b"evil")
+    line = "approve widget@1.0 dist"
     people.build(GOOD, f"dist/{ARTIFACT}")
     people.link.artifacts[extra.digest.sha256] = b"evil"
     asked = people.org.submit_request(artifacts=(subject(content=GOOD), extra) if has_own_file else (extra,))
@@ -167,7 +168,8 @@ def test_many_files_cannot_fill_the_disk(people: CliOrg, monkeypatch: pytest.Mon
 
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=free()))
     found, failure = download_stored(agent, store_files(people, 500, 400, 200), "")
-    assert (len(found), free()) == (2, (1 << 30) + 100)
+    assert len(found) == 2
+    assert free() == (1 << 30) + 100
     assert str(cache) in (failure or "")
 
 
@@ -175,7 +177,8 @@ def test_all_requests_share_one_budget_and_idle_files_make_room(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.stored_artifacts.MAX_CACHE_BYTES", 1000)
-    agent, (*earlier, last) = people.agent_factory.synced("alice"), store_files(people, 400, 400, 300)
+    agent = people.agent_factory.synced("alice")
+    (*earlier, last) = store_files(people, 400, 400, 300)
     found, _ = download_stored(agent, earlier, "")
     refused, failure = download_stored(agent, [last], "")
     assert refused == []

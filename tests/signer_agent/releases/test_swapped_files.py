@@ -17,8 +17,10 @@ from tests.oci.small_image import small_image
 
 pytestmark = pytest.mark.slow
 
-APPROVE, REVIEW = "approve widget@1.0", "review widget@1.0"
-BREAK_GLASS, REQUEST = f"break-glass widget@1.0 {ARTIFACT} --reason Down.", f"request widget@1.0 {ARTIFACT}"
+APPROVE = "approve widget@1.0"
+REVIEW = "review widget@1.0"
+BREAK_GLASS = f"break-glass widget@1.0 {ARTIFACT} --reason Down."
+REQUEST = f"request widget@1.0 {ARTIFACT}"
 WARNING = "You have seen other files for widget 1.0"
 COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),))
 
@@ -51,7 +53,8 @@ def test_swapped_files_cause_a_warning_at_a_prompt_and_a_refusal_with_yes(
     line = line.replace("DIGEST", swap_files(reviewed).digest)
     assert is_warned(reviewed, line)
     answer = reviewed.refused("alice", f"{line} --yes")
-    assert (answer.code, "--accept-warnings new-files" in answer.text) == ("review.other", True)
+    assert answer.code == "review.other"
+    assert "--accept-warnings new-files" in answer.text
     reviewed.paste("alice", answer)
     assert reviewed.signers() == ["alice"]
 
@@ -165,7 +168,8 @@ def test_an_image_whose_tag_has_moved_is_neither_a_seen_file_nor_a_specified_one
 ) -> None:
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
     with small_registry() as registry:
-        home, tag = people.agent_factory.home("alice"), f"{registry.host}/widget:1.0"
+        home = people.agent_factory.home("alice")
+        tag = f"{registry.host}/widget:1.0"
         home.write_settings(replace(home.read_settings(), registries=(f"oci://{registry.host}/widget",)))
         small_image(platforms=["linux/amd64"]).place(registry, "1.0")
         people.org.submit_request(artifacts=(*resolve_images([tag])[0].requested.subjects, subject()))

@@ -116,7 +116,8 @@ def test_hiding_a_change_from_the_publisher_causes_a_critical_finding(people: Cl
     people.run("pub", "agent run --once")
     notes = [stored.entry for stored in shown_to_publisher.store.find("confirmations")]
     assert len(notes) == 1
-    people.link.org, org.now = org, shown_to_publisher.now
+    people.link.org = org
+    org.now = shown_to_publisher.now
     org.force("note", notes[0].body)
 
     listed = people.run("alice", "list")
@@ -158,7 +159,8 @@ def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliO
         if Receipt.TYPE.encode() not in envelope.payload:
             people.link.take_now(envelope)
 
-    request, publisher = people.org.release(), people.agent_factory.synced("pub")
+    request = people.org.release()
+    publisher = people.agent_factory.synced("pub")
     people.org.release(action="revoke")
     outcome = DeliveryOutcome.NOT_WITHDRAWN
     receipt = Receipt(
@@ -180,7 +182,8 @@ def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: C
             raise QuorumsealError("format.unknown")
         people.link.take_now(envelope)
 
-    request, publisher = people.org.release(), people.agent_factory.synced("pub")
+    request = people.org.release()
+    publisher = people.agent_factory.synced("pub")
     people.org.release(action="revoke")
     outcome = DeliveryOutcome.NOT_WITHDRAWN
     receipt = Receipt(

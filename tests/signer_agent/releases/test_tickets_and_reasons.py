@@ -51,7 +51,8 @@ def test_a_ratification_keeps_the_ticket_and_a_revocation_has_its_own(people: Cl
 
 
 def test_a_reapproval_keeps_the_ticket(people: CliOrg) -> None:
-    org, head = people.org, people.org.state.witness_state.head
+    org = people.org
+    head = people.org.state.witness_state.head
     org.release(by="alice dan", notes=RequestNotes(deadline=org.now + HOUR, ticket="CHG-1").to_json())
     revoke_dan(org, head)
     people.run("rita", "request widget@1.0 --yes")

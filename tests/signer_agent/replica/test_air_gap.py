@@ -44,10 +44,8 @@ def submit(agent_factory: AgentFactory) -> list[tuple[str, str | None]]:
 def test_an_air_gapped_signer_reads_approves_and_witnesses(agent_factory: AgentFactory) -> None:
     org = agent_factory.org
     asked = org.approve(org.submit_request(), "alice", notes=NOTES)
-    agent_factory.link.attachments, agent_factory.link.proposals = (
-        {REASON.digest: REASON},
-        [org.propose("alice")],
-    )
+    agent_factory.link.attachments = {REASON.digest: REASON}
+    agent_factory.link.proposals = [org.propose("alice")]
     carol = carried(agent_factory)
     assert carol.state == org.state
     assert carol.attachments([REASON.digest]) == {REASON.digest: REASON}
@@ -64,7 +62,8 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(agent_factory: AgentF
 
 def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(agent_factory: AgentFactory) -> None:
     agent_factory.org.release()
-    org, carol = agent_factory.org, carried(agent_factory)
+    org = agent_factory.org
+    carol = carried(agent_factory)
     asked = org.draft("carol", "hold")
     carol.send(sign(asked, "carol"), ())
     carol.send(approval("carol", asked, org.now, ROLES, notes=NOTES), [REASON])

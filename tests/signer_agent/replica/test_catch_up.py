@@ -18,17 +18,20 @@ from tests.kernel.results import OK, answer
 
 def interrupt(agent_factory: AgentFactory, name: str, pages: int, link: FakeTransport | None = None) -> None:
     """Run a command that checks ``pages`` pages of one entry each before the user presses Ctrl+C."""
-    link, allowed = link or agent_factory.link, iter(range(pages))
+    link = link or agent_factory.link
+    allowed = iter(range(pages))
 
     def press_control_c(page: LogPage) -> LogPage:
         if next(allowed, None) is None:
             raise KeyboardInterrupt
         return page
 
-    link.page_entries, link.change_page = 1, press_control_c
+    link.page_entries = 1
+    link.change_page = press_control_c
     with pytest.raises(KeyboardInterrupt):
         agent_factory.open(name, link).sync()
-    link.change_page, link.calls = lambda page: page, []
+    link.change_page = lambda page: page
+    link.calls = []
 
 
 def count_stored(agent: Agent) -> int:
@@ -58,14 +61,16 @@ def test_a_sync_timeout_reports_saved_progress_and_leaves_the_verified_state_unc
     before = agent_factory.open("alice").state
     agent_factory.org.release()
     agent_factory.link.cosigned.clear()
-    alice, last = agent_factory.open("alice"), agent_factory.org.state.size - 1
+    alice = agent_factory.open("alice")
+    last = agent_factory.org.state.size - 1
     budget = alice.time_budget = CoordinatorTimeBudget(3600)
 
     def stall_at_the_end(page: LogPage) -> LogPage:
         budget.add(-3600 if page.is_last else 0)
         return page
 
-    agent_factory.link.page_entries, agent_factory.link.change_page = 1, stall_at_the_end
+    agent_factory.link.page_entries = 1
+    agent_factory.link.change_page = stall_at_the_end
     assert alice.sync_if_possible() == before == agent_factory.open("alice").state
     assert alice.sync_error is not None
     assert f"Progress is saved up to entry {last}" in alice.sync_error.reason

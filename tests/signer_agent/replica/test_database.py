@@ -42,7 +42,8 @@ def test_an_unusable_replica_is_refused_and_is_rebuilt_after_it_is_moved_away(
     agent_factory: AgentFactory, fault: str
 ) -> None:
     agent_factory.synced("dan").close()
-    file, (spoil, code) = agent_factory.home("dan").replica_file, FAULTS[fault]
+    file = agent_factory.home("dan").replica_file
+    (spoil, code) = FAULTS[fault]
     spoil(file)
     assert code_of(lambda: agent_factory.synced("dan")) == code
     file.rename(file.with_suffix(".old"))
@@ -67,8 +68,10 @@ def test_all_agent_home_files_except_the_trust_file_are_private_to_their_owner(
 def test_a_full_disk_loses_no_statement_and_nothing_is_sent_before_it_is_saved(
     agent_factory: AgentFactory,
 ) -> None:
-    org, asked = agent_factory.org, agent_factory.org.submit_request()
-    dan, agent_factory.link.is_down = agent_factory.synced("dan"), True
+    org = agent_factory.org
+    asked = agent_factory.org.submit_request()
+    dan = agent_factory.synced("dan")
+    agent_factory.link.is_down = True
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ()))
     agent_factory.link.is_down = False
     dan.replica.database.run("PRAGMA max_page_count = 1")
@@ -92,8 +95,11 @@ def test_a_migration_makes_a_backup_is_atomic_and_locks_out_the_older_program(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This test invents a future schema version."""
-    org, asked, released = agent_factory.org, agent_factory.org.submit_request(), database._MIGRATIONS
-    service, agent_factory.link.is_down = agent_factory.synced("dan"), True
+    org = agent_factory.org
+    asked = agent_factory.org.submit_request()
+    released = database._MIGRATIONS
+    service = agent_factory.synced("dan")
+    agent_factory.link.is_down = True
     assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))
     unsent = service.replica.database.run("SELECT * FROM journal")
     with monkeypatch.context() as newer:

@@ -70,7 +70,8 @@ def test_a_veto_at_the_end_of_a_finished_log_cannot_be_hidden(people: CliOrg, fa
     code = tamper(people, fault, size)
     people.build(GOOD)
     refused = people.run("alice", f"approve widget@1.0 {ARTIFACT} --yes", exit_code=None)
-    assert (people.signers(), refused.code) == ([], code)
+    assert people.signers() == []
+    assert refused.code == code
 
 
 @each_fault
@@ -82,7 +83,8 @@ def test_a_release_in_a_finished_log_cannot_be_hidden(people: CliOrg, fault: str
     code = tamper(people, fault, size)
     people.build(OTHER)
     refused = people.run("carol", f"approve widget@1.0 {ARTIFACT} --yes", exit_code=None)
-    assert (people.signers(), refused.code) == ([], code)
+    assert people.signers() == []
+    assert refused.code == code
 
 
 @each_fault
@@ -92,7 +94,8 @@ def test_an_agent_that_refuses_a_history_stores_and_cosigns_none_of_it(people: C
     people.link.start_planned_log()
     code = tamper(people, fault, size)
     assert people.run("alice", "list", exit_code=None).code == code
-    assert (people.agent_factory.open("alice").refresh(), people.link.cosigned) == (None, [])
+    assert people.agent_factory.open("alice").refresh() is None
+    assert people.link.cosigned == []
 
 
 def test_a_reused_version_from_an_earlier_log_cannot_be_requested_or_approved(people: CliOrg) -> None:
@@ -129,7 +132,8 @@ def test_a_machine_signer_does_not_ratify_a_break_glass_release_from_an_earlier_
     people.build(GOOD, f"widget@1.0/{ARTIFACT}")
     output = StringIO()
     AutoApprover(Screen(output)).approve_matching(people.agent_factory.synced("ci"))
-    assert (people.signers(), output.getvalue()) == ([], "")
+    assert people.signers() == []
+    assert output.getvalue() == ""
 
 
 def test_votes_that_are_forged_at_the_end_of_a_finished_log_block_nobody(
@@ -139,7 +143,8 @@ def test_votes_that_are_forged_at_the_end_of_a_finished_log_block_nobody(
     forged.org.block("bob", "carol rita")
     people.org.release("0.9")
     people.link.start_planned_log()
-    honest, first = people.link.read_log, forged.org.state.policy.log.origin
+    honest = people.link.read_log
+    first = forged.org.state.policy.log.origin
 
     def read_log(origin: str | None, start: int, **_: float) -> LogPage:
         if origin in (None, first) and start < forged.org.state.size:

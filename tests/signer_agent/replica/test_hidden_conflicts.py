@@ -50,7 +50,8 @@ def test_a_process_notices_that_a_recovery_installed_a_history_of_the_same_size(
     agent_factory: AgentFactory,
 ) -> None:
     other = fork(agent_factory)
-    waiting, restored = agent_factory.synced("dan"), agent_factory.open("rita", other)
+    waiting = agent_factory.synced("dan")
+    restored = agent_factory.open("rita", other)
     restored.read_unconfirmed()
     assert restored.state.size == waiting.state.size
     joiner = agent_factory.open("dan")

@@ -13,7 +13,8 @@ from tests.harness.keys import key, secret
 
 @pytest.mark.slow
 def test_the_next_key_takes_over_once_the_policy_lists_it(agent_factory: AgentFactory) -> None:
-    home, org = agent_factory.home("rita"), agent_factory.org
+    home = agent_factory.home("rita")
+    org = agent_factory.org
     settings = replace(home.read_settings(), next_key=str(home.directory / "next.key"))
     home.write_settings(settings)
     assert agent_factory.synced("rita").listed_key() == key(
@@ -35,7 +36,8 @@ def test_the_next_key_takes_over_once_the_policy_lists_it(agent_factory: AgentFa
 def test_a_key_that_lacks_the_listed_second_key_is_not_used(
     agent_factory: AgentFactory, *, is_swapped: bool
 ) -> None:
-    home, org = agent_factory.home("rita"), agent_factory.org
+    home = agent_factory.home("rita")
+    org = agent_factory.org
     others = [listed for listed in org.state.policy.signers if listed.name != "rita"]
     org.change(signers=(*others, signer("rita/hybrid", "managers")))
     settings = home.read_settings()
@@ -50,7 +52,8 @@ def test_a_key_that_lacks_the_listed_second_key_is_not_used(
 def test_a_witness_cosigns_classically_until_the_policy_lists_its_second_key(
     agent_factory: AgentFactory,
 ) -> None:
-    home, org = agent_factory.home("alice"), agent_factory.org
+    home = agent_factory.home("alice")
+    org = agent_factory.org
     agent_key = write_key(home.directory / "hybrid.key", "alice/hybrid/witness")
     home.write_settings(replace(home.read_settings(), agent_key=agent_key))
     agent_factory.synced("alice")

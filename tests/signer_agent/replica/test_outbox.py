@@ -32,9 +32,12 @@ def refusing(code: str, **facts: str) -> Callable[[Envelope], None]:
 def test_an_unsent_statement_is_resent_with_its_attachments_by_the_next_command(
     agent_factory: AgentFactory,
 ) -> None:
-    org, link = agent_factory.org, agent_factory.link
-    asked, notes = org.submit_request(), DecisionNotes(reason=REASON.digest).to_json()
-    dan, link.is_down = agent_factory.synced("dan"), True
+    org = agent_factory.org
+    link = agent_factory.link
+    asked = org.submit_request()
+    notes = DecisionNotes(reason=REASON.digest).to_json()
+    dan = agent_factory.synced("dan")
+    link.is_down = True
     with pytest.raises(
         UserFacingError, match=r"Your approval of widget 1\.0 may not have reached the log"
     ) as refused:
@@ -58,8 +61,10 @@ def test_an_unsent_statement_is_resent_with_its_attachments_by_the_next_command(
 def test_a_refused_statement_is_resent_only_if_it_is_a_rejection_or_the_error_is_temporary(
     agent_factory: AgentFactory, kind: Callable[..., Envelope], code: str, is_sent_again: bool
 ) -> None:
-    org, asked = agent_factory.org, agent_factory.org.submit_request()
-    dan, agent_factory.link.take = agent_factory.synced("dan"), refusing(code)
+    org = agent_factory.org
+    asked = agent_factory.org.submit_request()
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = refusing(code)
     assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == code
     agent_factory.link.take = org.submit
     dan.sync()
@@ -67,9 +72,12 @@ def test_a_refused_statement_is_resent_only_if_it_is_a_rejection_or_the_error_is
 
 
 def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(agent_factory: AgentFactory) -> None:
-    org, link = agent_factory.org, agent_factory.link
-    asked, vetoed = org.submit_request(), org.submit_request(version="2.0")
-    dan, link.is_down = agent_factory.synced("dan"), True
+    org = agent_factory.org
+    link = agent_factory.link
+    asked = org.submit_request()
+    vetoed = org.submit_request(version="2.0")
+    dan = agent_factory.synced("dan")
+    link.is_down = True
     stuck = approval("dan", asked, org.now, ROLES)
     code_of(lambda: dan.send(stuck, ()))
     code_of(lambda: dan.send(rejection("dan", vetoed, org.now, ROLES), ()))
@@ -83,7 +91,8 @@ def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(agent_fa
 def test_a_withheld_veto_causes_a_warning_before_and_after_the_release_is_approved(
     agent_factory: AgentFactory, said: Callable[[], str], is_parked_in_a_note: bool
 ) -> None:
-    org, asked = agent_factory.org, agent_factory.org.submit_request()
+    org = agent_factory.org
+    asked = agent_factory.org.submit_request()
     dan = agent_factory.synced("dan")
     agent_factory.link.take = lambda sent: is_parked_in_a_note and org.force("note", sent.to_json(), asked)
     with pytest.raises(UserFacingError) as refused:
@@ -104,22 +113,27 @@ def test_a_withheld_veto_causes_a_warning_before_and_after_the_release_is_approv
 def test_an_unsent_approval_on_an_ended_request_is_dropped_and_reported_once(
     agent_factory: AgentFactory, said: Callable[[], str]
 ) -> None:
-    org, asked = agent_factory.org, agent_factory.org.submit_request()
-    dan, agent_factory.link.take = agent_factory.synced("dan"), lambda _: None
+    org = agent_factory.org
+    asked = agent_factory.org.submit_request()
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = lambda _: None
     assert code_of(lambda: dan.send(approval("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.reject(asked, "rita")
     agent_factory.synced("dan")
     assert "too late to resend" in said()
     assert agent_factory.synced("dan").outbox.unlogged() == []
-    assert (said(), agent_factory.link.calls.count("submit")) == ("", 1)
+    assert said() == ""
+    assert agent_factory.link.calls.count("submit") == 1
 
 
 @pytest.mark.parametrize("days_away", [0, 8])
 def test_the_first_command_warns_if_the_files_of_a_lost_veto_were_approved(
     agent_factory: AgentFactory, said: Callable[[], str], monkeypatch: pytest.MonkeyPatch, days_away: int
 ) -> None:
-    org, asked = agent_factory.org, agent_factory.org.submit_request()
-    dan, agent_factory.link.take = agent_factory.synced("dan"), lambda _: None
+    org = agent_factory.org
+    asked = agent_factory.org.submit_request()
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = lambda _: None
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.cancel(asked, "rita")
     agent_factory.synced("dan")
@@ -136,7 +150,8 @@ def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(agent_fact
         agent_factory.org.submit(envelope)
         raise QuorumsealError("coordinator.unreachable")
 
-    dan, agent_factory.link.take = agent_factory.synced("dan"), take_and_fail
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = take_and_fail
     assert (
         code_of(lambda: dan.send(sign(agent_factory.org.draft("dan"), "dan"), ()))
         == "coordinator.unreachable"
@@ -148,7 +163,8 @@ def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(agent_fact
 def test_an_attachment_is_accepted_only_with_a_matching_digest_and_is_then_cached(
     agent_factory: AgentFactory,
 ) -> None:
-    dan, link = agent_factory.synced("dan"), agent_factory.link
+    dan = agent_factory.synced("dan")
+    link = agent_factory.link
     link.attachments = {REASON.digest: Attachment.of(b"looks bad", salt=bytes(16))}
     assert dan.attachments([REASON.digest]) == {}
     link.attachments = {REASON.digest: REASON}
@@ -160,7 +176,8 @@ def test_an_attachment_is_accepted_only_with_a_matching_digest_and_is_then_cache
 def test_a_permanent_error_on_resending_is_reported_and_removes_the_statement(
     agent_factory: AgentFactory, said: Callable[[], str]
 ) -> None:
-    dan, agent_factory.link.take = agent_factory.synced("dan"), refusing("coordinator.busy")
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = refusing("coordinator.busy")
     assert code_of(lambda: dan.send(sign(agent_factory.org.draft("dan"), "dan"), ())) == "coordinator.busy"
     dan.sync()
     assert "request for widget 1.0 is not in the log yet" in said()

@@ -91,7 +91,8 @@ def test_log_pages_that_fail_verification_leave_the_replica_unchanged(
 def test_endless_log_pages_stop_at_a_limit_without_locking_the_database(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, code: str
 ) -> None:
-    dan, other = agent_factory.synced("dan"), agent_factory.open("dan")
+    dan = agent_factory.synced("dan")
+    other = agent_factory.open("dan")
     sent = [dan.state.size]
 
     def endless(page: LogPage) -> LogPage:
@@ -115,7 +116,8 @@ def test_sync_stops_at_its_time_budget_and_suggests_agent_run(
 ) -> None:
     before = agent_factory.synced("dan").state
     agent_factory.org.release()
-    agent_factory.link.page_entries, agent_factory.link.calls = page_entries, []
+    agent_factory.link.page_entries = page_entries
+    agent_factory.link.calls = []
     with Agent(agent_factory.home("dan"), agent_factory.link, seconds=0) as dan:
         assert dan.sync_if_possible() == before
         assert dan.sync_error is not None
@@ -131,7 +133,8 @@ def test_sync_refuses_a_future_dated_entry_and_cosigns_nothing(agent_factory: Ag
 
 
 def test_sync_refuses_a_commit_entry_without_a_quorum(agent_factory: AgentFactory) -> None:
-    dan, asked = agent_factory.synced("dan"), agent_factory.org.submit_request()
+    dan = agent_factory.synced("dan")
+    asked = agent_factory.org.submit_request()
     last = agent_factory.org.state.open_ceremonies[asked.digest].ceremony.last_entry
     commit = Entry(
         type=EntryType.COMMIT,
@@ -175,9 +178,11 @@ def test_an_agent_without_a_confirmed_root_only_reads(agent_factory: AgentFactor
 def test_a_rolled_back_log_is_reported_and_sync_resumes_once_it_is_restored(
     agent_factory: AgentFactory,
 ) -> None:
-    backup, whole = branch_of(agent_factory.org), agent_factory.org
+    backup = branch_of(agent_factory.org)
+    whole = agent_factory.org
     whole.release()
-    dan, agent_factory.link.org = agent_factory.synced("dan"), backup
+    dan = agent_factory.synced("dan")
+    agent_factory.link.org = backup
     assert code_of(dan.sync) == "log.behind"
     assert agent_factory.link.calls[-1] == "cosign"
     assert dan.sync_if_possible() == whole.state
@@ -192,21 +197,24 @@ def test_a_rolled_back_log_is_reported_and_sync_resumes_once_it_is_restored(
 def test_an_agent_that_is_ahead_or_diverged_follows_a_new_log_only_if_it_loses_nothing(
     agent_factory: AgentFactory, statuses_on_the_other_branch: int, has_noticed: bool, loses_a_request: bool
 ) -> None:
-    org, other = agent_factory.org, branch_of(agent_factory.org)
+    org = agent_factory.org
+    other = branch_of(agent_factory.org)
     if loses_a_request:
         org.submit_request()
     for branch, count in (org, 2), (other, statuses_on_the_other_branch):
         for _ in range(count):
             branch.now += DAY / (1000 if branch is org else 2000)
             branch.force("status", {"head": branch.state.witness_state.head})
-    dan, agent_factory.link.org = agent_factory.synced("dan"), other
+    dan = agent_factory.synced("dan")
+    agent_factory.link.org = other
     assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
     before = dan.state
     other.now = max(other.now, before.witness_state.at)
     agent_factory.link.start_new_log()
     if loses_a_request:
         has_seen_conflict = statuses_on_the_other_branch > (0 if has_noticed else 1)
-        assert (code_of(dan.sync), dan.state) == ("log.fork" if has_seen_conflict else "log.seal", before)
+        assert code_of(dan.sync) == ("log.fork" if has_seen_conflict else "log.seal")
+        assert dan.state == before
     else:
         assert dan.sync().checkpoint == other.state.checkpoint
         assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint
@@ -216,7 +224,8 @@ def test_a_new_log_that_forgets_a_revocation_is_not_followed(agent_factory: Agen
     agent_factory.org.release()
     backup = branch_of(agent_factory.org)
     agent_factory.org.release(action="revoke")
-    dan, agent_factory.link.org = agent_factory.synced("dan"), backup
+    dan = agent_factory.synced("dan")
+    agent_factory.link.org = backup
     backup.now += DAY / 24
     agent_factory.link.start_new_log()
     assert code_of(dan.sync) == "log.seal"
@@ -236,7 +245,8 @@ def test_a_coordinator_that_serves_a_finished_log_again_is_reported_as_rolled_ba
 def test_two_processes_may_read_the_same_entries_at_once(
     agent_factory: AgentFactory, grows_meanwhile: bool
 ) -> None:
-    slow, quick = agent_factory.synced("dan"), agent_factory.open("dan", FakeTransport(agent_factory.org))
+    slow = agent_factory.synced("dan")
+    quick = agent_factory.open("dan", FakeTransport(agent_factory.org))
     agent_factory.org.release()
 
     def overtake(page: LogPage) -> LogPage:
@@ -264,7 +274,8 @@ def test_a_command_sees_a_consistent_state_while_another_process_syncs(agent_fac
 
 
 def test_a_conflicting_page_that_is_repeated_forever_is_refused_at_once(agent_factory: AgentFactory) -> None:
-    dan, link = agent_factory.synced("dan"), agent_factory.link
+    dan = agent_factory.synced("dan")
+    link = agent_factory.link
     page = LogPage(origin=ORIGIN, start=0, entries=(b"{}",), is_last=False)
 
     def repeat(_: LogPage) -> LogPage:

@@ -87,7 +87,8 @@ def test_a_witness_with_a_damaged_record_of_its_last_cosignature_refuses_to_cosi
 
 
 def test_a_witness_that_saw_a_split_view_cosigns_neither_history(agent_factory: AgentFactory) -> None:
-    one, other = agent_factory.org, branch_of(agent_factory.org)
+    one = agent_factory.org
+    other = branch_of(agent_factory.org)
     one.release(witness="")
     other.release("2.0", witness="")
     alice = agent_factory.open("alice")

@@ -39,7 +39,8 @@ def approves(
     )
     signers = (*POLICY.signers[:-1], signer("ci", "builders", machine=is_machine))
     with open_agent_factory(directory, rules=rules, signers=signers) as agent_factory:
-        asked, home = ask(agent_factory.org), agent_factory.home("ci")
+        asked = ask(agent_factory.org)
+        home = agent_factory.home("ci")
         home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
         agent_factory.org.now = datetime.now(UTC)
         approver = AutoApprover(Screen(StringIO()))

@@ -27,8 +27,10 @@ def watching(agent: Agent) -> Callable[[], str]:
 def test_the_agent_reports_a_pending_request_once_then_its_outcome_and_caches_attachments(
     agent_factory: AgentFactory,
 ) -> None:
-    org, reason = agent_factory.org, Attachment.of(b"looks good", salt=bytes(16))
-    asked, look = org.submit_request(), watching(agent_factory.open("dan"))
+    org = agent_factory.org
+    reason = Attachment.of(b"looks good", salt=bytes(16))
+    asked = org.submit_request()
+    look = watching(agent_factory.open("dan"))
     assert "quorumseal approve widget@1.0 --home" in look()
     assert look() == ""
 

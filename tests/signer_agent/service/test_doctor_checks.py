@@ -12,7 +12,8 @@ from tests.harness.in_memory_org import ROLES
 
 
 def swallow_a_veto(agent_factory: AgentFactory) -> None:
-    asked, agent_factory.link.take = agent_factory.org.submit_request(), lambda _: None
+    asked = agent_factory.org.submit_request()
+    agent_factory.link.take = lambda _: None
     code_of(
         lambda: agent_factory.synced("dan").send(rejection("dan", asked, agent_factory.org.now, ROLES), ())
     )

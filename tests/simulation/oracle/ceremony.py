@@ -93,7 +93,8 @@ def judge_witnesses(truth: GroundTruth) -> Iterator[str]:
 
 
 def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) -> Iterator[str]:
-    settings, asked = truth.settings, truth.asked
+    settings = truth.settings
+    asked = truth.asked
     if not is_accepted:
         promise(not (_should_stand(truth) and _suits(truth, wish)), "an honest release is accepted")
         return
@@ -136,7 +137,8 @@ def _should_stand(truth: GroundTruth) -> bool:
 
 
 def _suits(truth: GroundTruth, wish: ModelQuery) -> bool:
-    settings, dated = truth.settings, truth.asked.dated
+    settings = truth.settings
+    dated = truth.asked.dated
     # A request may be dated a little after its commit, and that a little after the consumer's clock.
     if not wish.is_what_was_requested or wish.at < dated - 2 * SKEW:
         return False

@@ -89,7 +89,8 @@ def _judge_acceptance(
 def _judge_post_quantum(
     truth: GroundTruth, facts: SignatureFacts, wish: ModelQuery, verdicts: Verdicts
 ) -> None:
-    settings, hybrid = truth.settings, facts.hybrid_witnesses
+    settings = truth.settings
+    hybrid = facts.hybrid_witnesses
     if verdicts.is_post_quantum:
         promise(facts.request.is_post_quantum, "a hybrid key really signed a post-quantum request")
     could_be_post_quantum = facts.request.is_post_quantum and len(hybrid) >= settings.threshold

@@ -79,7 +79,8 @@ def judge_forgery(
     consumer: Consumer, statuses: Sequence[Status], forgery: Forgery, stolen: Set[str], *, is_accepted: bool
 ) -> Iterator[str]:
     """Check the verdict on a forgery against the last two rows of "What an attacker can do"."""
-    era, status = forgery.era, deciding_status(statuses)
+    era = forgery.era
+    status = deciding_status(statuses)
     if not is_accepted:
         yield "a forgery is refused"
         return
@@ -111,7 +112,8 @@ def judge_forgery(
 
 def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: PolicyPeriod) -> Iterator[str]:
     """Yield the reasons why this consumer accepts no release from that policy period."""
-    status, at = deciding_status(statuses), consumer.at
+    status = deciding_status(statuses)
+    at = consumer.at
     if consumer.has_oldest_policy and newest_period(era, status).number < consumer.pinned.number:
         yield "the trust file knows a later policy"
     if status is None:

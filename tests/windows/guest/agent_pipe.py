@@ -19,7 +19,8 @@ if sys.platform == "win32":
     attributes = ctypes.create_string_buffer(struct.pack("IPi4x", 24, descriptor.value, 0))
 
     def listen() -> int:
-        name, duplex = r"\\.\pipe\openssh-ssh-agent", _winapi.PIPE_ACCESS_DUPLEX
+        name = r"\\.\pipe\openssh-ssh-agent"
+        duplex = _winapi.PIPE_ACCESS_DUPLEX
         return _winapi.CreateNamedPipe(name, duplex, 0, 255, 4096, 4096, 0, ctypes.addressof(attributes))
 
     pipe = listen()
@@ -27,7 +28,8 @@ if sys.platform == "win32":
     while True:
         with suppress(OSError):  # The client may have connected already.
             _winapi.ConnectNamedPipe(pipe)
-        connected, pipe = pipe, listen()
+        connected = pipe
+        pipe = listen()
         with suppress(OSError):
             while True:
                 print(_winapi.ReadFile(connected, 1 << 16)[0].hex(), flush=True)

@@ -10,7 +10,8 @@ from tempfile import TemporaryDirectory
 
 from quorumseal.cli.main import main
 
-runner, passed = runpy.run_path(str(Path(__file__).parents[3] / "conformance/run")), 0
+runner = runpy.run_path(str(Path(__file__).parents[3] / "conformance/run"))
+passed = 0
 for name, case in runner["read_cases"]("cases").items():
     out = io.StringIO()
     with (

@@ -21,7 +21,8 @@ class FirefoxPhone(ThreadingHTTPServer):
 
     def __init__(self, tab: FirefoxTab, coordinator: str) -> None:
         super().__init__(("127.0.0.1", 0), _PageHandler)
-        self.tab, self.hosted = tab, write_page(coordinator)
+        self.tab = tab
+        self.hosted = write_page(coordinator)
         self.origin = f"http://localhost:{self.server_port}"
         tab.set_appearance(390)
         self._device = tab.call(

@@ -91,11 +91,14 @@ class PhoneRelay:
     """
 
     def __init__(self, org: GrpcOrg) -> None:
-        self.org, self.host = org, org.service_context()
+        self.org = org
+        self.host = org.service_context()
         app = make_app(self.host, DashboardSettings(approval_page=PAGE))
         pages = org.enter_context(closing(DashboardServer("127.0.0.1:0", app)))
         pages.start()
-        self.port, self.url, self._versions = pages.port, f"http://127.0.0.1:{pages.port}", 0
+        self.port = pages.port
+        self.url = f"http://127.0.0.1:{pages.port}"
+        self._versions = 0
 
     def submit_request(
         self,
@@ -107,7 +110,8 @@ class PhoneRelay:
         **changes: Any,
     ) -> Request:
         self._versions += 1
-        version, reason = version or f"{self._versions}.0", attach(why)
+        version = version or f"{self._versions}.0"
+        reason = attach(why)
         with self.host.log() as (_, history):
             vetoes = vetoes_of(history, Action(action), "widget", version) or None
         notes = RequestNotes(
@@ -219,7 +223,8 @@ class PhoneBrowser:
     def __init__(self, browser: Browser, coordinator: str) -> None:
         self.context = browser.new_context(viewport={"width": 390, "height": 844}, has_touch=True)
         self.context.set_default_timeout(20_000)
-        self.page, self._honest = self.context.new_page(), write_page(coordinator)
+        self.page = self.context.new_page()
+        self._honest = write_page(coordinator)
         self.tab, self.origin, self.hosted = ChromiumTab(self.page), PAGE, self._honest
         self.page.route(f"{PAGE}/**", lambda route: route.fulfill(body=self.hosted, content_type="text/html"))
         self._devtools = self.context.new_cdp_session(self.page)

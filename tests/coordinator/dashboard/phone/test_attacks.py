@@ -57,7 +57,8 @@ def test_modified_or_withheld_findings_leave_only_the_reject_button(
 ) -> None:
     phone.lie(change)
     phone.open(acme.approve(acme.submit_request(), "alice bob", SCRIPT))
-    assert (message in phone.words, phone.buttons) == (True, ["Reject…"])
+    assert message in phone.words
+    assert phone.buttons == ["Reject…"]
 
 
 def test_an_approval_of_another_request_is_not_shown_as_a_review(
@@ -66,11 +67,13 @@ def test_an_approval_of_another_request_is_not_shown_as_a_review(
     other = approval("alice", acme.submit_request(), now(), "engineering").to_json()
     phone.lie(lambda said: said["decisions"].append(other))
     phone.open(acme.submit_request())
-    assert ("Decisions" in phone.words, phone.buttons) == (False, ["Reject…"])
+    assert "Decisions" not in phone.words
+    assert phone.buttons == ["Reject…"]
 
 
 def test_a_forged_or_unrelated_emergency_is_not_shown(acme: PhoneRelay, phone: PhoneBrowser) -> None:
-    regular, other = acme.submit_request(), acme.submit_request()
+    regular = acme.submit_request()
+    other = acme.submit_request()
     unrelated = acme.submit_request("break-glass", other.version, escalates=other.digest)
     linked = replace(unrelated, notes={"escalates": regular.digest})
     for envelope, is_shown in (
@@ -86,14 +89,16 @@ def test_a_forged_or_unrelated_emergency_is_not_shown(acme: PhoneRelay, phone: P
 def test_a_request_or_policy_that_does_not_match_the_link_is_not_shown(
     acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked, forged = acme.submit_request(), replace(acme.org.state.policy, expires=now())
+    asked = acme.submit_request()
+    forged = replace(acme.org.state.policy, expires=now())
     lies = {
         "request": sign(acme.submit_request(), "rita").to_json(),
         "policy": b64encode(write_payload(forged)).decode(),
     }
     for name, lie in lies.items():
         phone.lie(lambda said, change={name: lie}: said.update(change))  # type: ignore[misc] # binds it now
-        assert (phone.open(asked), phone.buttons) == ("Cannot open this link", [])
+        assert phone.open(asked) == "Cannot open this link"
+        assert phone.buttons == []
         assert f"a {name} that does not match" in phone.words
 
 
@@ -102,7 +107,8 @@ def test_a_request_under_an_expired_policy_can_only_be_rejected(
 ) -> None:
     """Former signers still have keys that the old policy lists, and could backdate the commit entry."""
     policy = with_digest(replace(acme.org.state.policy, expires=now() - DAY))
-    asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
+    asked = request("rita", policy, now() - 2 * DAY)
+    found = attach(write_findings([CHANGED]))
     looks = (
         approval(name, asked, now(), "engineering", notes={"findings": found.digest})
         for name in ("alice", "bob")
@@ -118,7 +124,8 @@ def test_a_request_under_an_expired_policy_can_only_be_rejected(
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
     phone.open(asked)
-    assert (phone.buttons, "policy has expired" in phone.words) == (["Reject…"], True)
+    assert phone.buttons == ["Reject…"]
+    assert "policy has expired" in phone.words
 
 
 @pytest.mark.parametrize(
@@ -199,7 +206,8 @@ def test_an_approval_by_a_blocked_key_does_not_count_as_a_review(
     acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     """The page cannot know that a key was stolen. Verifiers ignore the key once it is revoked."""
-    asked, stolen = acme.submit_request(), "alice/stolen"
+    asked = acme.submit_request()
+    stolen = "alice/stolen"
     acme.approve(asked, f"{stolen} bob")
     acme.org.block("alice", "carol dan", keys=frozenset({key(stolen).id}))
     phone.open(asked)
@@ -268,14 +276,16 @@ def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneRelay, pho
         acme.link_to(real.digest).replace(real.digest[7:], decoy.digest[7:]),
         acme.link_to(decoy.digest, "quinn").replace("quinn", "pia"),
     ):
-        assert (phone.open(link), phone.buttons) == ("Cannot open this link", [])
+        assert phone.open(link) == "Cannot open this link"
+        assert phone.buttons == []
 
 
 def test_rejecting_a_decoy_warns_that_a_similar_request_is_still_open(
     acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     real = acme.submit_request(version="7.0-RC")  # A veto of only emergencies does not end this request.
-    decoy, twin = acme.submit_request("break-glass", "7.0-rc"), "Another request for widget 7.0-rc is open"
+    decoy = acme.submit_request("break-glass", "7.0-rc")
+    twin = "Another request for widget 7.0-rc is open"
     phone.open(decoy)
     assert twin in phone.words
     phone.tap("Veto…", "You cannot undo a rejection")
@@ -304,7 +314,8 @@ def test_the_page_does_not_claim_that_a_rejection_took_effect_if_the_coordinator
 
 
 def test_free_text_in_a_coordinator_error_is_not_displayed(acme: PhoneRelay, phone: PhoneBrowser) -> None:
-    said, headers = {"code": "Sign in at evil.example"}, {"access-control-allow-origin": PAGE}
+    said = {"code": "Sign in at evil.example"}
+    headers = {"access-control-allow-origin": PAGE}
     phone.page.route(
         "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
     )
@@ -315,10 +326,8 @@ def test_free_text_in_a_coordinator_error_is_not_displayed(acme: PhoneRelay, pho
 def test_passkey_approvals_from_a_tampered_page_cannot_complete_a_release_without_agents(
     acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked, unguarded = (
-        acme.approve(acme.submit_request(), "alice bob/phone"),
-        phone.hosted.replace(b"http-equiv", b"name"),
-    )
+    asked = acme.approve(acme.submit_request(), "alice bob/phone")
+    unguarded = phone.hosted.replace(b"http-equiv", b"name")
     phone.hosted = unguarded.replace(b"Array.from(findOnThisPhone(task)", b"Array.from([]")
     phone.open(asked)
     phone.tap("Approve", "The request is still open")
@@ -352,7 +361,8 @@ def test_buttons_ignore_taps_right_after_the_page_gains_focus(acme: PhoneRelay, 
 def test_unknown_policy_or_request_fields_leave_only_the_reject_button(
     document: str, acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    policy, notes = acme.org.state.policy, RequestNotes(deadline=now() + DAY).to_json()
+    policy = acme.org.state.policy
+    notes = RequestNotes(deadline=now() + DAY).to_json()
     if document == "policy":
         policy = with_digest(replace(policy, notes={**(policy.notes or {}), "future_setting": True}))
     else:
@@ -368,7 +378,8 @@ def test_unknown_policy_or_request_fields_leave_only_the_reject_button(
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
     phone.open(asked)
-    assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+    assert phone.buttons == ["Reject…"]
+    assert "This page needs an upgrade" in phone.words
 
 
 def test_the_page_knows_the_same_fields_as_the_agents() -> None:
@@ -417,11 +428,13 @@ def test_the_page_names_the_targets_of_the_signed_policy(
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
     phone.open(asked)
     if unknown:
-        assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+        assert phone.buttons == ["Reject…"]
+        assert "This page needs an upgrade" in phone.words
         return
     prompt = "will be published to widget-pypi (pypi:widget https://pypi.acme.example/simple)"
     assert prompt in phone.words.lower()
-    assert ("gadget" in phone.words, "mirror" in phone.words) == (False, False)
+    assert "gadget" not in phone.words
+    assert "mirror" not in phone.words
     phone.tap("Approve anyway…", "Warnings that you accept")
     assert prompt in phone.words.lower()
     said["policy"] = b64encode(write_payload(acme.org.state.policy)).decode()

@@ -76,7 +76,8 @@ def test_the_page_shows_passed_tests_and_reasons_and_states_its_disclaimer_once(
     passed = Finding(code="tests", severity=Severity.CLAIM, message="412 tests passed")
     asked = acme.submit_request(action, why="Fixes logins.", ticket="CHG-1042")
     phone.open(acme.approve(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
-    assert (passed.message in phone.words, phone.words.count(NOT_ASSESSED.message)) == (True, 1)
+    assert passed.message in phone.words
+    assert phone.words.count(NOT_ASSESSED.message) == 1
     quoted = [text.strip() for text in phone.page.locator(".theirs:visible").all_inner_texts()]
     assert {"Fixes logins.", "CHG-1042", "I read the diff."} <= set(quoted)
 
@@ -188,7 +189,8 @@ def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
     phone.write("No incident is open.")
     phone.tap("Veto", "You sent your rejection")
     record = acme.record(asked).request(asked.digest)
-    assert (record.end_reason, record.ended_by) == (EndReason.REJECTED, ("pia",))
+    assert record.end_reason == EndReason.REJECTED
+    assert record.ended_by == ("pia",)
     assert phone.open(asked).startswith("You sent your rejection")
 
 
@@ -200,7 +202,8 @@ def test_one_veto_of_the_regular_request_also_ends_its_emergency(
     acme.approve(emergency, "alice bob")
     phone.open(regular)
     assert "rita requested an emergency release" in phone.words
-    assert ("Logins fail." in phone.words, "Another request" in phone.words) == (True, False)
+    assert "Logins fail." in phone.words
+    assert "Another request" not in phone.words
     phone.tap("Veto…", "Your rejection ends the request and its emergency release")
     phone.write("No incident is open.")
     phone.tap("Veto", "You sent your rejection")
@@ -214,7 +217,8 @@ def test_a_phone_approves_only_the_regular_half_of_an_escalation(
     regular = acme.clean_request()
     emergency = acme.submit_request("break-glass", regular.version, escalates=regular.digest)
     phone.open(emergency)
-    assert (phone.buttons, "Another request" in phone.words) == (["Veto…"], False)
+    assert phone.buttons == ["Veto…"]
+    assert "Another request" not in phone.words
     phone.tap("Veto…", "Your rejection ends only the emergency")
     phone.open(regular)
     phone.tap("Approve", "Approved, waiting for a witness")
@@ -239,7 +243,8 @@ def test_a_phone_can_ratify_a_break_glass_release(phone: PhoneBrowser, tmp_path:
     with open_phone_relay(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
         broken = acme.approve(acme.submit_request("break-glass"), "alice bob")
         asked = acme.approve(acme.submit_request(version=broken.version), "alice bob")
-        phone.hosted, phone.relay = write_page(acme.url), acme
+        phone.hosted = write_page(acme.url)
+        phone.relay = acme
         phone.open(asked)
         assert "ratifies a break-glass" in phone.words
         phone.tap("Approve", "You approved")

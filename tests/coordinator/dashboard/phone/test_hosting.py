@@ -59,7 +59,8 @@ def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], messag
 def test_an_unreachable_coordinator_is_not_reported_as_an_approval_page_failure() -> None:
     agent: Any = Agent("https://approve.acme.example")
     agent.synced_log = lambda: require(False, "coordinator.unreachable")
-    assert (compare_pages(agent), agent.troubles) == (False, [])
+    assert compare_pages(agent) is False
+    assert agent.troubles == []
 
 
 @pytest.mark.parametrize(

@@ -55,7 +55,8 @@ def test_findings_are_served_only_for_a_valid_link_to_an_open_request(acme: Phon
 
 @pytest.mark.slow
 def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneRelay, new_acme: PhoneRelay) -> None:
-    asked, other = acme.clean_request(), acme.clean_request()
+    asked = acme.clean_request()
+    other = acme.clean_request()
     tokens = (
         "",
         "é" * 32,
@@ -168,7 +169,8 @@ def test_stalled_request_bodies_do_not_block_a_decision(acme: PhoneRelay) -> Non
 @pytest.mark.slow
 def test_a_passkey_invitation_enrolls_one_passkey_and_no_other_kind_of_key(acme: PhoneRelay) -> None:
     key = invitation_key(acme, "zoe", PAGE)
-    with_agent, with_passkey = enrollment_of("zoe", key), enrollment_of("zoe/phone", key, agent_key=None)
+    with_agent = enrollment_of("zoe", key)
+    with_passkey = enrollment_of("zoe/phone", key, agent_key=None)
     assert error_of(acme.org.link(key).enroll, with_agent).code == "caller.unknown"
     assert error_of(acme.host.enroll, with_agent).code_and_cause == "enrollment.keys"
     assert error_of(acme.host.enroll, enrollment_of("zoe/phone", key)).code == "enrollment.signature"

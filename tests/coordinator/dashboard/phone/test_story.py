@@ -24,7 +24,8 @@ def receiver() -> Iterator[MailReceiver]:
 def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     team: ProcessOrg, pages: str, new_phone: Phone, receiver: MailReceiver
 ) -> None:
-    phone, page = new_phone, new_phone.origin
+    phone = new_phone
+    page = new_phone.origin
     team.create_organization({"alice": "engineering", "dan": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=page, port=receiver.port))
@@ -36,7 +37,8 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     phone.tap("Create my passkey", "Now call")
     key = phone.tab.evaluate("document.querySelector('.code').innerText")
     phone.tab.evaluate("localStorage.clear()")
-    assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
+    assert phone.open(link) == "Cannot open this link"
+    assert "already been used" in phone.words
     added = team.run("alice", f"team add pia security --key pia/{key} --yes")
     assert f"passkey for pia, registered at {page}." in added.text
     team.sign_proposal("bob")

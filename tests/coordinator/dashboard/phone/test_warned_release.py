@@ -64,6 +64,7 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
         team.run("bob", "audit export pack")
         pack = team.computer("bob") / "pack"
         (row,) = csv.DictReader((pack / "tables/warnings.csv").read_text().splitlines())
-        assert (row["accepted_by"], row["accepted_warnings"]) == ("alice; dan; pia", "; ".join(CODES))
+        assert row["accepted_by"] == "alice; dan; pia"
+        assert row["accepted_warnings"] == "; ".join(CODES)
         phone.tab.goto(f"http://{pages}/releases/widget/1.0")
         assert_shows(phone.words, *FOUND, *BOTH)

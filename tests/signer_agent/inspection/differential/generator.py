@@ -147,7 +147,8 @@ class ZipDraft:
 
     def respell_name(self) -> None:
         member = self._pick()
-        member.name, member.flags = _respell(self.random, member.name), self.random.choice((0, 0x800))
+        member.name = _respell(self.random, member.name)
+        member.flags = self.random.choice((0, 0x800))
 
     def move_into_data_directory(self) -> None:
         member = self._pick()
@@ -165,7 +166,8 @@ class ZipDraft:
     def change_encoding(self) -> None:
         member = self._pick()
         member.descriptor = self.random.choice(("", "narrow", "narrow", "wide", "unsigned"))
-        member.is_deflated, member.has_zip64_sizes = self.random.random() < 0.7, self.random.random() < 0.3
+        member.is_deflated = self.random.random() < 0.7
+        member.has_zip64_sizes = self.random.random() < 0.3
 
     def add_extra_field(self) -> None:
         member = self._pick()
@@ -185,7 +187,8 @@ class ZipDraft:
             case 0:
                 member.local_name = _new_name(self.random)
             case 1:
-                member.is_deflated, member.local_size = False, self.random.randrange(4)
+                member.is_deflated = False
+                member.local_size = self.random.randrange(4)
             case _:
                 member.checksum_error = 1
 
@@ -194,14 +197,13 @@ class ZipDraft:
 
     def smuggle_behind_stream(self) -> None:
         member = self._pick()
-        member.descriptor, member.smuggled = "narrow", self._invent().write_local()
+        member.descriptor = "narrow"
+        member.smuggled = self._invent().write_local()
 
     def leave_gap(self) -> None:
         member = self._pick()
-        member.descriptor, member.gap = (
-            self.random.choice(("", "narrow")),
-            bytes(self.random.choice((1, 4, 8))),
-        )
+        member.descriptor = self.random.choice(("", "narrow"))
+        member.gap = bytes(self.random.choice((1, 4, 8)))
 
     def hide_zip64_directory(self) -> None:
         self.hidden.append(self._invent())
@@ -310,7 +312,8 @@ class TarDraft:
 
     def split_character_between_chunks(self) -> None:
         """Add a file whose pax name npm loses, because a chunk of 64 KiB ends inside a character."""
-        member, path = self._invent(), record(b"path", f"{self.top}w/é".encode())
+        member = self._invent()
+        path = record(b"path", f"{self.top}w/é".encode())
         start = sum(len(other.write()) for other in (*self.required, *self.members)) + 512
         padding = (-1 - start - path.index(b"\xc3")) % 65536 - len(b"65536 comment=\n")
         member.before = entry("extended", record(b"comment", b"x" * padding) + path, kind=b"x")
@@ -354,7 +357,8 @@ class TarDraft:
         blocks = [member.write() for member in (*self.required, *self.members)]
         if self.split_before is None:
             return compress(tar(*blocks))
-        first, second = blocks[: -self.split_before], blocks[-self.split_before :]
+        first = blocks[: -self.split_before]
+        second = blocks[-self.split_before :]
         return compress(b"".join(first)) + self.padding + compress(tar(*second))
 
 
@@ -371,7 +375,9 @@ def _gzip(data: bytes) -> bytes:
 
 def build(kind: str, mutations: Sequence[str] = (), seed: int = 0) -> Case:
     """Return the honest package of a kind, with these mutations applied."""
-    random, top, required = Random(seed), TOP_DIRECTORIES.get(kind), REQUIRED_FILES[kind].items()
+    random = Random(seed)
+    top = TOP_DIRECTORIES.get(kind)
+    required = REQUIRED_FILES[kind].items()
     draft: ZipDraft | TarDraft
     if top is None:
         members = [Member(name, data, 0o100000 | mode) for name, (data, mode) in VICTIMS.items()]
@@ -396,7 +402,9 @@ def build(kind: str, mutations: Sequence[str] = (), seed: int = 0) -> Case:
 
 def generate(kind: str, count: int) -> list[Case]:
     """Return distinct hostile archives.  The mutations take turns, and most are combined with others."""
-    mutations, cases, seed = list_mutations(kind), dict[bytes, Case](), 0
+    mutations = list_mutations(kind)
+    cases = dict[bytes, Case]()
+    seed = 0
     honest = {build(kind, seed=parity).data for parity in (0, 1)}
     while len(cases) < count:
         random = Random(f"{kind} {seed}")

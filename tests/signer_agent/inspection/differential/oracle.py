@@ -43,17 +43,16 @@ Installation = Mapping[str, InstalledEntry]
 def read_installation(directory: Path) -> Installation:
     entries = {}
     for path in directory.rglob("*"):
-        name, status = (
-            str(path.relative_to(directory)).replace("w-1.1.dist-info", "w.dist-info"),
-            path.lstat(),
-        )
+        name = str(path.relative_to(directory)).replace("w-1.1.dist-info", "w.dist-info")
+        status = path.lstat()
         if _WRITTEN_BY_INSTALLER.fullmatch(name):
             continue
         data = b""
         if path.is_symlink():
             contents = f"link to {path.readlink()}"
         elif path.is_dir():
-            name, contents = f"{name}/", "directory"
+            name = f"{name}/"
+            contents = "directory"
         else:
             data = path.read_bytes()
             contents = hashlib.sha256(data).hexdigest()
@@ -94,7 +93,8 @@ def list_discrepancies(
     shown = {_find_destination(kind, file.name): file for file in change.files if file.change != "removed"}
     removed = {_find_destination(kind, file.name) for file in change.files if file.change == "removed"}
     for name, entry in after.items():
-        file, previous = listed.get(name), before.get(name)
+        file = listed.get(name)
+        previous = before.get(name)
         if entry.contents == "directory":
             is_empty = not any(other != name and other.startswith(name) for other in after)
             if is_empty and name not in shown:

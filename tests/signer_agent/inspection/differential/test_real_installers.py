@@ -44,7 +44,8 @@ def run_campaign(
     assert not is_refused(change)
     assert list(list_discrepancies(kind, change, inventory, before, before)) == []
 
-    counts, holes = Counter(generated=len(cases), installed=0, shown=0, refused=0, holes=0), []
+    counts = Counter(generated=len(cases), installed=0, shown=0, refused=0, holes=0)
+    holes = []
     for case, archive, installation in zip(cases, archives, installations, strict=True):
         if installation is None:
             continue
