@@ -70,7 +70,7 @@ class Attacker:
             return self._fill(mark[1], line, mark[3].split())
 
         for line in draft.split(b"\n"):
-            lines.append(_MARK.sub(fill, line)[:_MAX_LINE_BYTES])  # noqa: PERF401 - each reads those before
+            lines.append(_MARK.sub(fill, line)[:_MAX_LINE_BYTES])
         return lines
 
     def _fill(self, kind: bytes, line: bytes, words: list[bytes]) -> bytes:
