@@ -114,7 +114,7 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "an invalidated release is not work": Revert(
-        PlantedBug(_DutyFinder._approve_again, "self._lacks_valid_bundle()", "False"),
+        PlantedBug(_DutyFinder._lacks_valid_bundle, "_FIXED_BY_NEW_APPROVAL", "()"),
         seed=54,
         failure="Dead end",
     ),
