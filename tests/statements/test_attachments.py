@@ -33,7 +33,7 @@ def asking(reason: Attachment, *evidence: Attachment) -> Statement:
 def test_the_same_content_with_different_salts_has_different_digests() -> None:
     one, other = (Attachment.of(b"yes", salt=bytes([byte]) * 16) for byte in (1, 2))
     assert one.content == b"yes"
-    assert not one.digest == other.digest
+    assert one.digest != other.digest
     with pytest.raises(ValueError, match="salt"):
         Attachment.of(b"yes", salt=b"")
 
