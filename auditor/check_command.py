@@ -55,25 +55,29 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     source = LogSource.of(options)
     with open_audit(source, options) as audit:
-        differences = _check_pack(audit, source.copy) if source.copy and source.is_pack else None
+        differences = None
+        if source.copy and source.is_pack:
+            differences = _check_pack(audit, source.copy)
         is_consistent = compare_with(audit, options.against)
+
         summary = summarize(audit)
-        code = ExitCode.REFUSED if differences or summary.count else exit_code_for_gaps(audit)
+        if differences or summary.count:
+            code = ExitCode.REFUSED
+        else:
+            code = exit_code_for_gaps(audit)
+
         if options.json:
-            print_json(
-                {
-                    "done": code is ExitCode.DONE,
-                    "pack_differences": differences,
-                    **summary_json(summary, audit),
-                }
-            )
+            report = summary_json(summary, audit)
+            print_json({"done": code is ExitCode.DONE, "pack_differences": differences, **report})
             return code
+
         screen = Screen(sys.stdout)
         if differences:
             draw_pack_differences(screen, differences)
         draw_summary(screen, summary, audit, source)
         draw_coverage(screen, audit, at=datetime.now(UTC))
         limits = list_limits(audit)
+
     # Repeat this message, because the first line may have scrolled away and exceptions share the exit code.
     if differences:
         screen.say(Severity.CRITICAL, CHANGED_PACK)
@@ -83,12 +87,12 @@ def run(options: Options) -> int:
         others = names_text(map(shell_quote, options.against))
         screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log.")
     draw_limits(screen, limits)
+
     screen.line()
     if audit.split_views:
         against = "".join(f" --against {shell_quote(path)}" for path in options.against)
-        screen.command(
-            "To save the split-view proof:", source.command(f"audit export split-view-pack{against}")
-        )
+        command = source.command(f"audit export split-view-pack{against}")
+        screen.command("To save the split-view proof:", command)
     else:
         screen.command("To list all releases:", source.command("audit query releases"))
     return code
@@ -99,6 +103,7 @@ def _check_pack(audit: AuditContext, directory: str) -> list[str]:
     pack_audit = AuditContext(audit.replay, read_manifest(directory).period)
     check_split_view_proofs(pack_audit, audit.replay.split_views, "this copy")
     differences = find_pack_differences(pack_audit, directory)
+
     audit.has_missing_attachments |= pack_audit.has_missing_attachments
     if pack_audit.requested_period != audit.requested_period:
         audit.remarks.append(f"The pack's own files cover another period: {pack_audit.period_text}.")

@@ -76,12 +76,19 @@ class LogSource(Frozen):
 
     def command(self, arguments: str) -> str:
         """Return a pasteable ``quorumseal audit`` command for the same log and period."""
-        times = {"--since": self.period.since, "--until": self.period.until}
-        copy_option = "" if arguments == "audit check" else "--log"
-        options = {copy_option: self.copy, "--trust": self.trust, "--home": self.home}
-        options |= {name: format_timestamp(at) for name, at in times.items() if at}
-        given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
-        return " ".join(["quorumseal", arguments, *given])
+        words = ["quorumseal", arguments]
+        if self.copy:
+            if arguments != "audit check":  # That command takes the path as a positional argument.
+                words.append("--log")
+            words.append(shell_quote(self.copy))
+
+        for option, path in (("--trust", self.trust), ("--home", self.home)):
+            if path:
+                words += [option, shell_quote(path)]
+        for option, at in (("--since", self.period.since), ("--until", self.period.until)):
+            if at:
+                words += [option, shell_quote(format_timestamp(at))]
+        return " ".join(words)
 
 
 def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
@@ -95,6 +102,7 @@ def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
     else:
         parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
     parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
+
     about = "quarter, month, day, or time to list, such as 2027-Q1, 2027-01, or 2027-01-31 (UTC)"
     parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
     parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
@@ -123,33 +131,42 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
     """
     trust = None if source.trust is None else read_trust_file(source.trust)
     with ExitStack() as stack:
+        # 1. Replay the log, which must contain the trusted root.
         if source.copy is None:
             # With a time limit, the audit could mistake a slow download for missing data.
             agent = stack.enter_context(open_agent(options, waits_seconds=inf))
             pins = trust or agent.require_trust()
-            pinned = pins.root
             sync_error = _try_sync(agent)
-            replay = stack.enter_context(_replay(agent.copy(), "Your copy of the log", pinned))
+            replay = stack.enter_context(_replay(agent.copy(), "Your copy of the log", pins.root))
             attachments = None if sync_error else agent.attachments
             audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
         else:
-            pins, sync_error = (trust, None) if trust else _find_own_trust(options)
-            pinned = pins.root
+            if trust:
+                pins = trust
+                sync_error = None
+            else:
+                pins, sync_error = _find_own_trust(options)
             is_complete = source.is_pack and read_manifest(source.copy).period.contains(source.period)
-            replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
+            replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pins.root))
             audit = AuditContext(replay, source.period, is_partial=not is_complete)
+
         if sync_error is not None:
             _record_sync_error(audit, sync_error, is_own_copy=source.copy is None)
-        if pins.oldest_policy not in (None, *audit.state.policy.lineage):
+
+        # 2. Apply the other requirements of the trust file.
+        if pins.oldest_policy is not None and pins.oldest_policy not in audit.state.policy.lineage:
             audit.gaps.append(_BEFORE_TRUSTED_POLICY)
         if trust and trust.post_quantum_required:
             with explaining(organization=trust.organization, document="the log"):
-                _, is_post_quantum = open_chain(audit.state.signed, pinned)
+                _, is_post_quantum = open_chain(audit.state.signed, pins.root)
                 require(is_post_quantum, "release.not_post_quantum")
             audit.remarks.append("The audit does not check whether each release's proof is post-quantum.")
+
+        # 3. Look for evidence of another history.
         check_split_view_proofs(audit, audit.replay.split_views, "this copy")
         if source.copy is not None:
             _compare_with_own_agent(audit, options, needs_sync=trust is not None)
+
         yield audit
 
 
@@ -174,8 +191,8 @@ def _compare_with_own_agent(audit: AuditContext, options: SourceOptions, *, need
 
         if state is None or first_root not in state.signed.root_digests:
             return
-        with _replay(agent.copy(), "Your copy of the log", first_root) as own:
-            compare_own_copy(audit, AuditContext(own, Period()))
+        with _replay(agent.copy(), "Your copy of the log", first_root) as own_replay:
+            compare_own_copy(audit, AuditContext(own_replay, Period()))
 
 
 def _try_sync(agent: Agent) -> QuorumsealError | None:
@@ -202,6 +219,7 @@ def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError, *, is_o
     """
     reason = sync_error.reason if isinstance(sync_error, UserFacingError) else "The update was refused"
     message = f"Your agent could not update its copy of the log. {reason} [{sync_error.code}]"
+
     if is_own_copy and sync_error.code in ("log.behind", "log.broken", "log.proof"):
         audit.violations.append(Violation(at=audit.at, code="unreadable", message=message))
     audit.gaps.append(message)
@@ -218,12 +236,14 @@ def _find_own_trust(options: SourceOptions) -> tuple[TrustFile, QuorumsealError 
             next_step = "Add --trust FILE, using a trust file that you obtained separately from the log."
             raise UserFacingError("usage.arguments", reason, next_step) from None
         sync_error = _try_sync(agent)
+
         # The agent's trust file names no policy, but its log shows since when the current log key,
         # witnesses, and administrators have been in charge. Their predecessors could forge an earlier copy.
-        newest_first = [logged.policy for logged in all_policies(agent.history)][::-1]
-        current = agent.state.policy.log, agent.state.policy.root
-        *_, first = takewhile(lambda policy: (policy.log, policy.root) == current, newest_first)
-        return replace(trust, oldest_policy=first.digest), sync_error
+        policies = [logged.policy for logged in all_policies(agent.history)]
+        current = (agent.state.policy.log, agent.state.policy.root)
+        with_current_keys = takewhile(lambda policy: (policy.log, policy.root) == current, reversed(policies))
+        *_, oldest = with_current_keys
+        return replace(trust, oldest_policy=oldest.digest), sync_error
 
 
 def _read(path: str) -> Iterator[Item]:
@@ -239,8 +259,11 @@ def _replay(items: Iterable[Item], name: str, pinned: str) -> Iterator[Replay]:
             raise
         except QuorumsealError as error:
             reason = f"{name} does not contain a valid log, so it was modified or fabricated"
-            clock = "Check this computer's clock. " if error.code == "log.time" else ""
-            raise UserFacingError(error.code, reason, f"{clock}Ask another member for a copy.") from None
+            next_step = "Ask another member for a copy."
+            if error.code == "log.time":
+                next_step = f"Check this computer's clock. {next_step}"
+            raise UserFacingError(error.code, reason, next_step) from None
+
         if pinned not in replay.state.signed.root_digests:
             reason = f"{name} belongs to another organization, or is older than the root in your trust file"
             next_step = "Check that you have the right trust file, and ask for a newer copy of the log."
@@ -254,7 +277,9 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
     Returns:
         True if at least one file was given and all of the files are consistent with the log.
     """
-    before = len(audit.violations), len(audit.gaps)
+    violations_before = len(audit.violations)
+    gaps_before = len(audit.gaps)
+
     for path in paths:
         name = shell_quote(path)
         if not Path(path).is_dir() and not is_transfer_file(path):
@@ -267,4 +292,7 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
             check_split_view_proofs(audit, proofs, name)
         else:
             audit.gaps.append(f"{name} contains nothing to compare")
-    return bool(paths) and not audit.split_views and before == (len(audit.violations), len(audit.gaps))
+
+    if not paths or audit.split_views:
+        return False
+    return len(audit.violations) == violations_before and len(audit.gaps) == gaps_before

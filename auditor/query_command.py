@@ -41,13 +41,15 @@ def run(options: Options) -> int:
     source = LogSource.of(options)
     if options.csv and options.json:
         raise UserFacingError("usage.arguments", "--csv and --json cannot be combined", "Remove one of them.")
+
     query, run_query = QUERIES[name]
     with open_audit(source, options) as audit:
         audit.fetch_texts()
         rows = run_query(audit)
+
         if options.json:
-            listed = [row.to_json() for row in rows]
-            print_json({"query": name, **coverage_json(audit), "count": len(listed), "rows": listed})
+            json_rows = [row.to_json() for row in rows]
+            print_json({"query": name, **coverage_json(audit), "count": len(json_rows), "rows": json_rows})
         elif options.csv:
             sys.stdout.writelines(write_csv(query.columns.split(), rows))
             screen = Screen(sys.stderr)
@@ -66,12 +68,26 @@ def _scope_text(query: AuditQuery, audit: AuditContext) -> str:
 def _draw(
     screen: Screen, rows: list[AuditRow], query: AuditQuery, audit: AuditContext, source: LogSource
 ) -> None:
+    exceptions = 0
+    uncertain = 0
+    if query.heading:  # Only the queries that `audit check` runs have exceptions.
+        exceptions = sum(row.is_exception for row in rows)
+        uncertain = sum(row.severity is Severity.UNKNOWN for row in rows)
+
     answer = f"{count_text(len(rows), query.noun, query.plural)} {_scope_text(query, audit)}"
-    exceptions = sum(row.is_exception for row in rows) if query.heading else 0
-    answer += f"; {count_text(exceptions, 'exception')}" if 0 < exceptions < len(rows) else ""
-    uncertain = sum(row.severity is Severity.UNKNOWN for row in rows) if query.heading else 0
-    answer += f"; {uncertain:,} uncertain" if uncertain else ""
-    screen.say(Severity.WARNING if exceptions else Severity.UNKNOWN if uncertain else Severity.FACT, answer)
+    if 0 < exceptions < len(rows):
+        answer += f"; {count_text(exceptions, 'exception')}"
+    if uncertain:
+        answer += f"; {uncertain:,} uncertain"
+
+    if exceptions:
+        severity = Severity.WARNING
+    elif uncertain:
+        severity = Severity.UNKNOWN
+    else:
+        severity = Severity.FACT
+
+    screen.say(severity, answer)
     if rows:
         screen.line()
     draw_rows(screen, rows)

@@ -24,6 +24,7 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
     """Print the overall result, the first rows of each query that found a problem, and routine changes."""
     screen.say(*verdict_of(summary, audit))
     screen.add(f"{count_text(summary.releases, 'release')} {audit.period_text}")
+
     for name, rows in summary.exceptions.items():
         if rows:
             screen.line()
@@ -32,6 +33,7 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
             if hidden := rows[MAX_ROWS_PER_QUERY:]:
                 screen.say(hidden[0].severity, f"and {len(hidden):,} more:", indent=GAP)
                 screen.command(GAP, source.command(f"audit query {name}"))
+
     if summary.changes:
         screen.line()
         screen.line(f"Routine policy changes (not exceptions): {len(summary.changes):,}")

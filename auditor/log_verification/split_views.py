@@ -39,8 +39,17 @@ def check_split_view_proofs(audit: AuditContext, proofs: Iterable[SplitViewProof
     ``name`` identifies the file that the proofs came from, for use in messages.
     """
     for proof in proofs:
-        if not any(_record_split_view(audit, log, proof) for log in audit.replay.logs):
+        is_valid = _record_if_valid(audit, proof)
+        if not is_valid:
             audit.gaps.append(f"The split-view proof in {name} is not valid")
+
+
+def _record_if_valid(audit: AuditContext, proof: SplitViewProof) -> bool:
+    """Return whether a split-view proof is valid for any audited log, and if so, record the violation."""
+    for log in audit.replay.logs:
+        if _record_split_view(audit, log, proof):
+            return True
+    return False
 
 
 def _record_split_view(audit: AuditContext, log: SignedLog, proof: SplitViewProof) -> bool:
@@ -50,11 +59,13 @@ def _record_split_view(audit: AuditContext, log: SignedLog, proof: SplitViewProo
         check_split_view_proof(proof, log.origin, keys)
     except QuorumsealError:
         return False
+
     message = f"Split view: the log's key has signed two histories of {log.origin}"
     try:
         check_split_view_proof(proof, log.origin, keys[-1:])
     except QuorumsealError:
         message += ". That key has since been replaced, so anyone who still has it could have done this"
+
     if message not in audit.split_views:
         audit.split_views[message] = proof
         audit.violations.append(Violation(at=audit.at, code="fork", message=message))
@@ -63,9 +74,10 @@ def _record_split_view(audit: AuditContext, log: SignedLog, proof: SplitViewProo
 
 def _keys_of(audit: AuditContext, log: SignedLog) -> list[PublicKey]:
     """Return all keys that a log has used, oldest first."""
-    listed = (policy.policy.log for policy in audit.policies())
-    keys = {config.key: None for config in listed if config.origin == log.origin}
-    return [loaded for key in keys if (loaded := load_note_key(key))]
+    configs = (logged.policy.log for logged in audit.policies())
+    listed_keys = dict.fromkeys(config.key for config in configs if config.origin == log.origin)
+    loaded_keys = [load_note_key(key) for key in listed_keys]
+    return [key for key in loaded_keys if key]
 
 
 def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
@@ -107,18 +119,18 @@ def _compare_histories(audit: AuditContext, other: AuditContext, name: str) -> N
     """Record a violation unless the shorter of two copies is a prefix of the longer one."""
     check_split_view_proofs(audit, other.replay.split_views, name)
 
-    ours = {log.origin: log for log in audit.replay.logs}
+    our_logs = {log.origin: log for log in audit.replay.logs}
     for theirs in other.replay.logs:
-        own = ours.get(theirs.origin)
-        if own is None:
+        ours = our_logs.get(theirs.origin)
+        if ours is None:
             continue
-        if theirs.size <= own.size:
-            _compare_checkpoint(audit, audit, own, theirs.checkpoint, theirs.size)
+        if theirs.size <= ours.size:
+            _compare_checkpoint(audit, audit, ours, theirs.checkpoint, theirs.size)
         else:
-            _compare_checkpoint(audit, other, theirs, own.checkpoint, own.size)
+            _compare_checkpoint(audit, other, theirs, ours.checkpoint, ours.size)
 
-    lineages = audit.state.policy.lineage, other.state.policy.lineage
-    if any(one != another for one, another in zip(*lineages, strict=False)):
+    policy_pairs = zip(audit.state.policy.lineage, other.state.policy.lineage, strict=False)
+    if any(our_policy != their_policy for our_policy, their_policy in policy_pairs):
         message = (
             f"The policy administrators signed two conflicting policy histories; {name} has the other one"
         )
@@ -134,11 +146,15 @@ def _compare_checkpoint(
     """
     tree = longer.tree_of(log.first)
     past = tree.frontier(size)
-    if note.startswith(Checkpoint(log.origin, size, past.root()).text.encode()):
+    expected = Checkpoint(log.origin, size, past.root())
+    if note.startswith(expected.text.encode()):
         return
-    leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_SPLIT_VIEW_LEAVES)))
+
+    end = min(log.size, size + MAX_SPLIT_VIEW_LEAVES)
+    leaves = tuple(tree.node(0, index) for index in range(size, end))
     proof = SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
-    if not any(_record_split_view(audit, signed_log, proof) for signed_log in audit.replay.logs):
+    is_valid = _record_if_valid(audit, proof)
+    if not is_valid:
         message = (
             f"Split view: two histories of {log.origin} were signed, but no shareable proof could be built"
         )
@@ -152,25 +168,30 @@ def compare_document(audit: AuditContext, path: str) -> None:
     try:
         with suppress(QuorumsealError):
             bundle = read_file(data, Bundle)
-            return _compare_proofs(audit, bundle.entries[-1].data, bundle.proofs, name)
-        status = read_payload(read_file(data, StatusFile).status.payload, Status)
+            _compare_proofs(audit, bundle.entries[-1].data, bundle.proofs, name)
+            return
+
+        # The file is not a bundle, so it must be a status file.
+        status_file = read_file(data, StatusFile)
+        status = read_payload(status_file.status.payload, Status)
         hidden = list(_find_hidden(audit, data))
     except QuorumsealError as error:
         reason = (
             f"{name} is not a pack, log export, bundle, or status file of {audit.state.root.organization}"
         )
         raise UserFacingError(error.code, reason, "Check the file that you gave to --against.") from None
+
     _compare_proofs(audit, status.entry.data, status.proofs, name)
     if hidden:
         message = (
             f"{name} omits {names_text(hidden)}, which the log already contained when the file was signed"
         )
         audit.violations.append(Violation(at=status.signed_at, code="hidden", message=message))
-    return None
 
 
 def _compare_proofs(audit: AuditContext, entry: bytes, proofs: Iterable[InclusionProof], name: str) -> None:
-    gap = f"{name} has no checkpoint of this log that covers its entry"
+    is_compared = False
+    is_from_longer_log = False
     for proof in proofs:
         for log in audit.replay.logs:
             with suppress(QuorumsealError):
@@ -178,29 +199,45 @@ def _compare_proofs(audit: AuditContext, entry: bytes, proofs: Iterable[Inclusio
                 verify_inclusion(leaf_hash(entry), proof.index, seen.size, proof.inclusion, seen.root)
                 if seen.size <= log.size:
                     _compare_checkpoint(audit, audit, log, proof.checkpoint, seen.size)
-                    gap = ""
-                elif gap:
-                    gap = f"{name} is from a longer log; this copy is outdated, truncated, or another history"
-    if gap:
-        audit.gaps.append(gap)
+                    is_compared = True
+                else:
+                    is_from_longer_log = True
+
+    if is_compared:
+        return
+    if is_from_longer_log:
+        gap = f"{name} is from a longer log; this copy is outdated, truncated, or another history"
+    else:
+        gap = f"{name} has no checkpoint of this log that covers its entry"
+    audit.gaps.append(gap)
 
 
 def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
     """Yield the revocations that a status file omits even though they were logged before it was signed."""
     root = audit.state.signed.root_digests[0]
-    ever = timedelta.max
+    any_age = timedelta.max
     trust = TrustFile(
-        organization="", root=root, status_required=False, max_signed_age=ever, max_witnessed_age=ever
+        organization="", root=root, status_required=False, max_signed_age=any_age, max_witnessed_age=any_age
     )
     status = open_status(data, trust)
-    signed_at = status.signed_at - MAX_CLOCK_SKEW
+    cutoff = status.signed_at - MAX_CLOCK_SKEW
+
     for ceremony in audit.ceremonies(index_keys.revocations()):
         outcome = outcome_of(ceremony)
         commit = ceremony.chain[-1].entry
         is_active = outcome.revocation is not None and outcome.revocation.is_active_at(status.signed_at)
-        if is_active and commit.at < signed_at and outcome not in status.revocations:
+        if is_active and commit.at < cutoff and outcome not in status.revocations:
             yield request_text(ceremony.request)
-    earlier = [policy.policy for policy in audit.policies() if policy.entry.at < signed_at]
+
+    earlier_policies = [logged.policy for logged in audit.policies() if logged.entry.at < cutoff]
+    if not earlier_policies:
+        return
+
     published = {key.id for key in status.policy.revoked_keys}
-    for key in (key.id for policy in earlier[-1:] for key in policy.revoked_keys if key.id not in published):
-        yield f"a revoked key of {audit.owners[key][0]}" if key in audit.owners else "a revoked key"
+    for key in earlier_policies[-1].revoked_keys:
+        if key.id in published:
+            continue
+        if key.id in audit.owners:
+            yield f"a revoked key of {audit.owner_of(key.id)}"
+        else:
+            yield "a revoked key"

@@ -72,8 +72,9 @@ class TemporaryStore:
     ) -> Sequence[StoredEntry]:
         """Return entries with an index key, oldest first. See ``LogHistory.find``."""
         query = "SELECT position FROM labels WHERE label = ? AND position < ? ORDER BY position DESC LIMIT ?"
-        limits = MAX_INTEGER if before is None else before, -1 if newest is None else newest
-        rows = self._run(query, (label, *limits)).fetchall()
+        end = MAX_INTEGER if before is None else before
+        limit = -1 if newest is None else newest  # In SQLite, a negative limit means no limit.
+        rows = self._run(query, (label, end, limit)).fetchall()
         return [self._load(position) for (position,) in reversed(rows)]
 
     def scan(self, label: str) -> Iterator[StoredEntry]:
@@ -89,6 +90,7 @@ class TemporaryStore:
     def _load(self, position: int) -> StoredEntry:
         if position in self._cache:
             return self._cache[position]
+
         (data,) = self.entries(position, position + 1)
         read = _read_recent if len(data) <= _MAX_RECENT_BYTES else read_entry
         return StoredEntry.of(position, read(data))
@@ -100,6 +102,7 @@ class TemporaryStore:
         """
         self._cache[logged.position] = logged
         self._cached_bytes += _estimate_size(logged)
+
         while self._cached_bytes > MAX_CACHED_BYTES:
             _, oldest = self._cache.popitem(last=False)
             self._cached_bytes -= _estimate_size(oldest)
@@ -130,8 +133,8 @@ class TemporaryStore:
     def use_attachment(self, digest: str) -> Attachment | None:
         """Return an attachment if it is available, and mark it for inclusion in an audit pack."""
         self._run("INSERT OR IGNORE INTO used VALUES (?)", (digest,))
-        found = self._run("SELECT data FROM attachments WHERE digest = ?", (digest,)).fetchall()
-        return Attachment(data=found[0][0]) if found else None
+        rows = self._run("SELECT data FROM attachments WHERE digest = ?", (digest,)).fetchall()
+        return Attachment(data=rows[0][0]) if rows else None
 
     def used_attachments(self) -> Iterator[Attachment]:
         """Yield the attachments that queries have used. An audit pack contains only these attachments."""

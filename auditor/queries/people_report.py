@@ -29,24 +29,33 @@ class RoleAssignment(Frozen):
 
 def list_people(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each period during which a signer's roles stayed the same."""
-    since: dict[RoleAssignment, datetime] = {}
-    spans: list[tuple[RoleAssignment, datetime, datetime | None]] = []
     signed_policy_at = {name: logged.entry.at for logged in audit.policies() for name in signers_of(logged)}
+    spans = sorted(_list_spans(audit), key=lambda span: (span[0].name, span[1]))
+    holders = _list_holders(audit)
+
+    for assignment, start, end in spans:
+        if not audit.period.overlaps(start, end):
+            continue
+
+        statements = audit.store.find(signed_by(assignment.name), newest=1)
+        signing_times = [stored.entry.at for stored in statements]
+        if assignment.name in signed_policy_at:
+            signing_times.append(signed_policy_at[assignment.name])
+        yield _describe(assignment, start, end, max(signing_times, default=None), holders)
+
+
+def _list_spans(audit: AuditContext) -> Iterator[tuple[RoleAssignment, datetime, datetime | None]]:
+    """Yield each role assignment with its start and its end, which is None if it still applies."""
+    since: dict[RoleAssignment, datetime] = {}
     for logged in audit.policies():
         assignments = _assignments_of(logged)
-        at = logged.entry.at
-        spans += [
-            (assignment, start, at) for assignment, start in since.items() if assignment not in assignments
-        ]
-        since = {assignment: since.get(assignment, at) for assignment in assignments}
-    spans += [(assignment, start, None) for assignment, start in since.items()]
+        for assignment, start in since.items():
+            if assignment not in assignments:
+                yield assignment, start, logged.entry.at
+        since = {assignment: since.get(assignment, logged.entry.at) for assignment in assignments}
 
-    holders = _list_holders(audit)
-    for assignment, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
-        if audit.period.overlaps(start, end):
-            times = [stored.entry.at for stored in audit.store.find(signed_by(assignment.name), newest=1)]
-            times += filter(None, [signed_policy_at.get(assignment.name)])
-            yield _describe(assignment, start, end, max(times, default=None), holders)
+    for assignment, start in since.items():
+        yield assignment, start, None
 
 
 def _list_holders(audit: AuditContext) -> set[str]:
@@ -76,20 +85,24 @@ def _describe(
     holders: Set[str],
 ) -> AuditRow:
     roles = [role for role in assignment.roles if role != EVERYONE]
-    roles += ["policy administrator"] if assignment.is_administrator else []
+    if assignment.is_administrator:
+        roles.append("policy administrator")
+
     who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
     noun = "roles" if len(roles) > 1 else "role"
     what = f"the {noun} {names_text(roles, limit=len(roles))}" if roles else "no role"
 
-    # Cosignatures and threshold signatures are not statements, so a busy machine can have no date.
-    if last:
-        signed = f"last signed a statement or policy on {day_text(last)}"
+    if end is not None:
+        message = f"{who} had {what} until {day_text(end)}"
+    elif last:
+        message = f"{who} has {what}; last signed a statement or policy on {day_text(last)}"
     else:
-        signed = "signed no statement or policy in this log"
+        # Cosignatures and threshold signatures are not statements, so a busy machine can have no date.
+        message = f"{who} has {what}; signed no statement or policy in this log"
 
     return AuditRow(
         at=start,
-        message=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",
+        message=message,
         details=(_HOLDER_LIMIT,) if assignment.name in holders else (),
         cells={
             "name": assignment.name,

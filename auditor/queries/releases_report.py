@@ -31,7 +31,6 @@ from quorumseal.replay.vetoes import LoggedVeto
 from quorumseal.rules.release_validity import validity_of
 from quorumseal.statements.notes import find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
-from quorumseal.terminal.csv_output import Cell
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
@@ -48,11 +47,18 @@ def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
     """Yield the releases whose audit date is within the audit period."""
     store = audit.store
     for logged in store.scan(index_keys.releases()):
-        if request := find_request(logged.entry.ceremony, store):
-            commits = store.find(index_keys.released(request.product, request.version))
-            dated = commits or store.find(index_keys.requests(request.product, request.version), newest=1)
-            if audit.period.has(at := dated[0].entry.at):
-                yield DatedRelease(first_request=request, at=at)
+        request = find_request(logged.entry.ceremony, store)
+        if not request:
+            continue
+
+        if commits := store.find(index_keys.released(request.product, request.version)):
+            at = commits[0].entry.at
+        else:
+            last_request = store.find(index_keys.requests(request.product, request.version), newest=1)[0]
+            at = last_request.entry.at
+
+        if audit.period.has(at):
+            yield DatedRelease(first_request=request, at=at)
 
 
 def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
@@ -69,15 +75,18 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     name = release_name(release.first_request)
     main = record.request(record.main_request)
     severity, status = verdict_phrase(record, Viewer())
+
     by_role = _approvers_by_role(main, audit)
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
+    people = "; ".join([f"requested by {main.requester}", *approvals])
     key_kinds = key_kinds_text(main.key_kinds)
-    deliveries = tuple(map(delivery_line, record.deliveries))
+    deliveries = [delivery_line(delivery) for delivery in record.deliveries]
+
     return AuditRow(
         at=release.at,
         severity=severity,
         message=f"{name} {status}",
-        details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds, *deliveries),
+        details=(people, *key_kinds, *deliveries),
         wrote=texts(None, main.ticket),
         cells={
             "release": name,
@@ -88,7 +97,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "key_kinds": key_kinds,
             "warnings": record.verdict.critical_count + record.verdict.warning_count,
             "waivers": main.waivers,
-            "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
+            "files": tuple(f"{file.digest} {file.name}" for file in record.files),
             "reason": main.reason,
             "ticket": main.ticket,
             "git_commit": git_commits(shared.finding for shared in main.findings),
@@ -105,14 +114,17 @@ def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tupl
     """
     if request.end_reason is not EndReason.COMMITTED or not request.missing:
         return [(role.role, [approval.signer for approval in role.approvals]) for role in request.roles]
+
     ceremony_state = audit.store.ceremony(request.digest)
     ceremony = ceremony_state.ceremony
     void_keys = validity_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
-    void = {decision.decision.signer for decision in ceremony.decisions if decision.key.id in void_keys}
-    return [
-        (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])
-        for seat in count(ceremony, ceremony.policy, frozenset()).seats
-    ]
+    void_signers = {signed.decision.signer for signed in ceremony.decisions if signed.key.id in void_keys}
+
+    by_role = []
+    for seat in count(ceremony, ceremony.policy, frozenset()).seats:
+        names = [f"{name} (by a revoked key)" if name in void_signers else name for name in seat.signers]
+        by_role.append((seat.role, names))
+    return by_role
 
 
 def _decided(audit: AuditContext) -> Iterator[CeremonyState]:
@@ -167,22 +179,28 @@ def _list_request_decisions(audit: AuditContext) -> Iterator[AuditRow]:
         for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):
             if not audit.period.has(logged.entry.at):
                 continue
+
             statement = signed.decision
             verb = verb_of(statement, ceremony)
             accepted = attached.accepted_warnings(statement)
-            # A signer can claim any role in a decision, so report only the roles that the policy grants.
-            roles = tuple(
-                sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))
-            )
             reason = attached.reason(statement)
             key_kind = KeyKind.of(signed.key)
-            named = [role for role in roles if role != EVERYONE]
-            how = f" for {names_text(named)}" if named else ""
-            how += f", accepting {warnings_text(accepted)}" if accepted else ""
+
+            # A signer can claim any role in a decision, so report only the roles that the policy grants.
+            granted_roles = ceremony.ceremony.policy.roles_held(statement.signer, signed.key)
+            roles = tuple(sorted(statement.roles & granted_roles))
+            named_roles = [role for role in roles if role != EVERYONE]
+
+            message = f"{statement.signer} {verb} {request_text(ceremony.request)}"
+            if named_roles:
+                message += f" for {names_text(named_roles)}"
+            if accepted:
+                message += f", accepting {warnings_text(accepted)}"
+
             yield AuditRow(
                 at=logged.entry.at,
                 severity=Severity.WARNING if accepted else Severity.FACT,
-                message=f"{statement.signer} {verb} {request_text(ceremony.request)}{how}",
+                message=message,
                 details=(key_kind.text,),
                 wrote=texts(reason),
                 cells={
@@ -211,21 +229,36 @@ def list_self_approvals(audit: AuditContext) -> Iterator[AuditRow]:
     The requesters of a regular request also count for its emergency, because the files are theirs.
     """
     for ceremony in _decided(audit):
-        regular = find_regular(ceremony.request, audit.store)
-        requesters = ceremony.request.requesters | (regular.request.requesters if regular else set())
+        requesters = set(ceremony.request.requesters)
+        if regular := find_regular(ceremony.request, audit.store):
+            requesters.update(regular.request.requesters)
+
         for logged, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
             name = signed.decision.signer
-            at = logged.entry.at
-            if isinstance(signed.decision, Approval) and name in requesters and audit.period.has(at):
-                others = tuple(other for other in ceremony.decisions if other.decision.signer != name)
-                without = count(replace(ceremony.ceremony, decisions=others), ceremony.policy)
-                is_needed = ceremony.is_committed and not without.is_approved
-                verb = "requested and" if name in ceremony.request.requesters else "requested the files, and"
-                message = f"{name} {verb} approved {request_text(ceremony.request)}"
-                message += ", which depends on this approval" if is_needed else ""
-                cells: dict[str, Cell] = {
-                    "signer": name,
-                    "needed_for_quorum": is_needed,
-                    "end_reason": end_reason_cell(ceremony),
-                }
-                yield replace(describe_ceremony(ceremony, audit, message, Severity.FACT, **cells), at=at)
+            is_self_approval = isinstance(signed.decision, Approval) and name in requesters
+            if is_self_approval and audit.period.has(logged.entry.at):
+                yield _describe_self_approval(ceremony, name, logged.entry.at, audit)
+
+
+def _describe_self_approval(
+    ceremony: CeremonyState, name: str, at: datetime, audit: AuditContext
+) -> AuditRow:
+    others = tuple(signed for signed in ceremony.decisions if signed.decision.signer != name)
+    tally_of_others = count(replace(ceremony.ceremony, decisions=others), ceremony.policy)
+    is_needed = ceremony.is_committed and not tally_of_others.is_approved
+
+    verb = "requested and" if name in ceremony.request.requesters else "requested the files, and"
+    message = f"{name} {verb} approved {request_text(ceremony.request)}"
+    if is_needed:
+        message += ", which depends on this approval"
+
+    row = describe_ceremony(
+        ceremony,
+        audit,
+        message,
+        Severity.FACT,
+        signer=name,
+        needed_for_quorum=is_needed,
+        end_reason=end_reason_cell(ceremony),
+    )
+    return replace(row, at=at)
