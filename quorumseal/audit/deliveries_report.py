@@ -33,24 +33,28 @@ def list_deliveries(audit: AuditScope) -> Iterator[AuditRow]:
 def _results(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
     started: dict[str, Receipt] = {}
     for logged in ceremony.declared:
-        if not isinstance(receipt := logged.declaration, Receipt):
+        receipt = logged.declaration
+        if not isinstance(receipt, Receipt):
             continue
         if receipt.outcome is DeliveryOutcome.STARTED:
             started[receipt.target] = receipt
             continue
+
         start = started.pop(receipt.target, receipt)
-        severity = Severity.CLAIM
-        message = receipt_text(receipt)
         # An honest publisher can log "started" just after a revocation, but it then checks and refuses.
         # A failure without a start happened during the download, before the target was contacted.
         has_run = receipt.outcome is DeliveryOutcome.FAILED and start is not receipt
         reached_target = has_run or receipt.outcome is DeliveryOutcome.DELIVERED
+
+        severity = Severity.CLAIM
+        message = receipt_text(receipt)
         if reached_target and _was_stopped(ceremony, start, audit):
             severity = Severity.CRITICAL
             message += ", which started after a revocation or during a hold"
         elif reached_target and _was_vetoed(ceremony, start, audit):
             severity = Severity.CRITICAL
             message += ", which started after a veto"
+
         message = f"{ceremony.release}: {receipt.signer} {message}"
         yield _row(ceremony, receipt, logged.at, severity, message, receipt.outcome)
 
@@ -76,20 +80,24 @@ def _was_vetoed(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) ->
 
 def _not_withdrawn(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
     request = ceremony.request
-    store = audit.store
-    stops = applicable_revocations(request, revocations_of(audit.state, store, request.product), at=audit.at)
-    if not (revoked := {stop.commit for stop in stops if stop.revocation and stop.revocation.until is None}):
+    outcomes = revocations_of(audit.state, audit.store, request.product)
+    stops = applicable_revocations(request, outcomes, at=audit.at)
+    revocations = {stop.commit for stop in stops if stop.revocation and stop.revocation.until is None}
+    if not revocations:
         return
-    entries = (stored.entry for stored in store.find(index_keys.revocations(request.product)))
-    revoked_at = min((entry.at for entry in entries if entry.digest in revoked), default=audit.at)
-    deliveries = deliveries_of(ceremony, audit.state, store, at=audit.at)
+
+    entries = (stored.entry for stored in audit.store.find(index_keys.revocations(request.product)))
+    revoked_at = min((entry.at for entry in entries if entry.digest in revocations), default=audit.at)
+
+    deliveries = deliveries_of(ceremony, audit.state, audit.store, at=audit.at)
     remaining = {delivery.target.name for delivery in deliveries if delivery.state in STILL_AT_TARGET}
-    for target, last in {receipt.target: receipt for receipt in ceremony.declarations(Receipt)}.items():
+    last_receipts = {receipt.target: receipt for receipt in ceremony.declarations(Receipt)}
+    for target, receipt in last_receipts.items():
         if target in remaining:
             message = (
                 f"{ceremony.release} was revoked, but no publisher reported withdrawing it from {target}"
             )
-            yield _row(ceremony, last, revoked_at, Severity.CRITICAL, message, "still-at-target")
+            yield _row(ceremony, receipt, revoked_at, Severity.CRITICAL, message, "still-at-target")
 
 
 def _row(

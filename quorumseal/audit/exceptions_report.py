@@ -43,6 +43,7 @@ def list_missing(audit: AuditScope) -> Iterator[AuditRow]:
     for reference in audit.references():
         if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
             continue
+
         if reference.content is AttachmentKind.FINDINGS:
             severity = Severity.CRITICAL
             noun = "findings"
@@ -51,6 +52,7 @@ def list_missing(audit: AuditScope) -> Iterator[AuditRow]:
             severity = Severity.WARNING
             noun = "comments"
             is_missing = not audit.attachments([reference.digest or ""])
+
         if is_missing:
             subject = find_request(reference.request, audit.store) or vetoes.get(reference.digest)
             about = request_text(subject) if subject else "a block"
@@ -75,35 +77,43 @@ def findings_of(reference: AttachmentReference, audit: AuditScope) -> tuple[Find
 def list_break_glass(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each break-glass request, with the status of its ratification and incident report."""
     for ceremony in audit.ceremonies(AuditIndexKey.BREAK_GLASS):
-        if not audit.period.has(_date_of(ceremony)):
-            continue
-        reports = [logged for logged in ceremony.declared if isinstance(logged.declaration, Report)]
-        ratified_at = find_ratification_time(ceremony, audit.store)
-        reported_at = reports[0].at if reports else None
-        if ceremony.is_committed:
-            ratification = _ratification_status(ceremony, ratified_at, audit)
-            report = _report_status(ceremony, reported_at, audit)
-            severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
-            duties = f"{ratification[1]}; {report[1]}"
-            if vetoers := _vetoers(ceremony, audit):
-                duties += f"; later vetoed by {names_text(sorted(vetoers))}"
-            message = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
-        else:
-            severity, ended = _describe_ending(ceremony, audit)
-            message = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}"
-        written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
-        row = describe_ceremony(
-            ceremony,
-            audit,
-            message,
-            severity,
-            end_reason=end_reason_cell(ceremony),
-            ratified_at=ratified_at,
-            reported_at=reported_at,
-            report=written[0][1] if written else None,
-        )
-        details = (f"{name} reports: {text}" for name, text in written[:1] if text)
-        yield replace(row, wrote=(*row.wrote, *details))
+        if audit.period.has(_date_of(ceremony)):
+            yield _describe_break_glass(ceremony, audit)
+
+
+def _describe_break_glass(ceremony: CeremonyState, audit: AuditScope) -> AuditRow:
+    reports = [logged for logged in ceremony.declared if isinstance(logged.declaration, Report)]
+    reported_at = reports[0].at if reports else None
+    ratified_at = find_ratification_time(ceremony, audit.store)
+
+    if ceremony.is_committed:
+        ratification_severity, ratification_status = _ratification_status(ceremony, ratified_at, audit)
+        report_severity, report_status = _report_status(ceremony, reported_at, audit)
+        severity = min(ratification_severity, report_severity, key=lambda severity: severity.rank)
+        duties = f"{ratification_status}; {report_status}"
+        if vetoers := _vetoers(ceremony, audit):
+            duties += f"; later vetoed by {names_text(sorted(vetoers))}"
+        message = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
+    else:
+        severity, ending = _describe_ending(ceremony, audit)
+        message = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ending}"
+
+    written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
+    reporter, report_text = written[0] if written else (None, None)
+
+    row = describe_ceremony(
+        ceremony,
+        audit,
+        message,
+        severity,
+        end_reason=end_reason_cell(ceremony),
+        ratified_at=ratified_at,
+        reported_at=reported_at,
+        report=report_text,
+    )
+    if report_text:
+        return replace(row, wrote=(*row.wrote, f"{reporter} reports: {report_text}"))
+    return row
 
 
 def _describe_ending(emergency: CeremonyState, audit: AuditScope) -> tuple[Severity, str]:
@@ -120,15 +130,16 @@ def _describe_ending(emergency: CeremonyState, audit: AuditScope) -> tuple[Sever
         by = f" by {names_text(sorted(objectors))}" if objectors else ""
         return Severity.WARNING, f"was rejected{by}"
 
-    is_overtaken = emergency.ending is EndReason.SUPERSEDED and any(
-        other.is_committed and can_escalate(request, other.request)
-        for other in audit.ceremonies_of(request.product, request.version)
-    )
-    if is_overtaken and not emergency.objectors:
-        return Severity.FACT, "was not needed, because the regular approvals were complete first"
+    if emergency.ending is EndReason.SUPERSEDED:
+        others = audit.ceremonies_of(request.product, request.version)
+        is_overtaken = any(other.is_committed and can_escalate(request, other.request) for other in others)
+        if is_overtaken and not emergency.objectors:
+            return Severity.FACT, "was not needed, because the regular approvals were complete first"
     if emergency.ending is EndReason.EXPIRED:
         return Severity.WARNING, "expired"
-    return Severity.WARNING, f"{'was' if emergency.ending else 'is'} {ending_text(emergency.ending)}"
+
+    verb = "was" if emergency.ending else "is"
+    return Severity.WARNING, f"{verb} {ending_text(emergency.ending)}"
 
 
 def _vetoers(ceremony: CeremonyState, audit: AuditScope) -> set[str]:
@@ -143,11 +154,13 @@ def _ratification_status(
     if ratified_at is not None:
         late = "" if ratified_at < until else ", after it had expired"
         return Severity.WARNING, f"ratified on {day_text(ratified_at)}{late}"
-    if validity_of(ceremony, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
+
+    validity = validity_of(ceremony, audit.state, audit.store, at=audit.at)
+    if validity.condition is Validity.REVOKED:
         return Severity.WARNING, "later revoked"
-    return (
-        (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.CRITICAL, "never ratified")
-    )
+    if audit.at < until:
+        return Severity.WARNING, "not ratified yet"
+    return Severity.CRITICAL, "never ratified"
 
 
 def _report_status(
@@ -161,9 +174,11 @@ def _report_status(
     if isinstance(settings, Unreadable):
         status = "no incident report" if reported_at is None else "incident report submitted"
         return Severity.WARNING, f"{status} (this version cannot read when the report was due)"
+
     due = _date_of(ceremony) + settings.report_within
     if reported_at is not None:
-        return Severity.WARNING, f"incident report submitted{'' if reported_at < due else ' late'}"
+        late = "" if reported_at < due else " late"
+        return Severity.WARNING, f"incident report submitted{late}"
     if audit.at < due:
         return Severity.WARNING, "no incident report yet"
     return Severity.CRITICAL, "incident report overdue"
@@ -175,16 +190,22 @@ def count_release_once(rows: Iterable[AuditRow], column: str) -> Iterator[AuditR
     The emergency's row is not an exception if the ratification's row is at least as severe, and has all of
     its items in ``column``.
     """
-    listed = list(rows)
-    regular = {row.cells["release"]: row for row in listed if row.cells["action"] == Action.RELEASE}
-    for row in listed:
-        other = regular.get(row.cells["release"]) if row.cells["action"] == Action.BREAK_GLASS else None
-        is_repeated = (
-            other is not None
-            and other.severity.rank <= row.severity.rank
-            and {*row.items(column)} <= {*other.items(column)}
-        )
-        yield replace(row, severity=Severity.FACT) if is_repeated else row
+    all_rows = list(rows)
+    regular = {row.cells["release"]: row for row in all_rows if row.cells["action"] == Action.RELEASE}
+
+    for row in all_rows:
+        is_emergency = row.cells["action"] == Action.BREAK_GLASS
+        ratification = regular.get(row.cells["release"]) if is_emergency else None
+        if ratification is not None and _covers(ratification, row, column):
+            yield replace(row, severity=Severity.FACT)
+        else:
+            yield row
+
+
+def _covers(row: AuditRow, other: AuditRow, column: str) -> bool:
+    """Return whether a row is at least as severe as another, and has all of its items in a column."""
+    is_as_severe = row.severity.rank <= other.severity.rank
+    return is_as_severe and set(other.items(column)) <= set(row.items(column))
 
 
 def list_waivers(audit: AuditScope) -> Iterator[AuditRow]:
@@ -205,11 +226,15 @@ def list_lifts(audit: AuditScope) -> Iterator[AuditRow]:
     for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.LIFT)):
         stops = audit.store.find(index_keys.revocations(ceremony.request.product))
         requests = {stored.entry.digest: find_request(stored.entry.ceremony, audit.store) for stored in stops}
-        named = (requests.get(lifted) for lifted in sorted(ceremony.request.lifts))
-        lifted = tuple(request_text(request) if request else "an entry not in this log" for request in named)
+
+        lifted = []
+        for digest in sorted(ceremony.request.lifts):
+            request = requests.get(digest)
+            lifted.append(request_text(request) if request else "an entry not in this log")
+
         what = f"{ceremony.release}, which lifted {names_text(lifted)}"
         message = f"{_approvers_text(ceremony)} approved {what}"
-        yield describe_ceremony(ceremony, audit, message, lifted=lifted)
+        yield describe_ceremony(ceremony, audit, message, lifted=tuple(lifted))
 
 
 class _Objection(Frozen):
@@ -240,9 +265,11 @@ def _list_retries_of(product: str, version: str, audit: AuditScope) -> Iterator[
     requests = audit.store.find(index_keys.requests_in_any_case(product, version))
     ceremonies = audit.load(stored.entry.ceremony or "" for stored in requests)
     releases = [ceremony for ceremony in ceremonies if ceremony.request.action.releases]
-    vetoes = list_vetoes(audit.store, product, version)
-    objections = [*_find_rejections(releases), *(_as_objection(veto, releases) for veto in vetoes)]
     commits = {ceremony.chain[-1].position: ceremony for ceremony in releases if ceremony.is_committed}
+
+    vetoes = list_vetoes(audit.store, product, version)
+    objections = list(_find_rejections(releases))
+    objections += [_as_objection(veto, releases) for veto in vetoes]
 
     reported_until = 0
     for position, ceremony in sorted(commits.items()):
@@ -257,9 +284,9 @@ def _list_retries_of(product: str, version: str, audit: AuditScope) -> Iterator[
 
     # An emergency is an exception anyway, and its own row names its vetoers.
     for ceremony in commits.values():
-        late = omitted_vetoes(ceremony.request, audit.store)
-        if late and ceremony.request.action is Action.RELEASE:
-            yield _describe_late_vetoes(ceremony, late, audit)
+        late_vetoes = omitted_vetoes(ceremony.request, audit.store)
+        if late_vetoes and ceremony.request.action is Action.RELEASE:
+            yield _describe_late_vetoes(ceremony, late_vetoes, audit)
 
 
 def _describe_late_vetoes(
@@ -322,10 +349,13 @@ def _describe_retry(ceremony: CeremonyState, objections: Sequence[_Objection], a
 def list_revocations(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each approved hold or revocation."""
     commits = (stored.entry for stored in audit.store.find(index_keys.revocations()))
-    for ceremony in audit.load(entry.ceremony or "" for entry in commits if audit.period.has(entry.at)):
+    requests = (entry.ceremony or "" for entry in commits if audit.period.has(entry.at))
+
+    for ceremony in audit.load(requests):
         until = ceremony.ceremony.until
-        what = f"revoked {ceremony.release}"
-        if until is not None:
+        if until is None:
+            what = f"revoked {ceremony.release}"
+        else:
             what = f"put {ceremony.release} on hold until {time_text(until)}"
         yield describe_ceremony(ceremony, audit, f"{_approvers_text(ceremony)} {what}", until=until)
 
@@ -341,25 +371,26 @@ def describe_ceremony(
     """Build a row about a ceremony, with the standard cells for its request and any additional ``cells``."""
     attached = audit.attached(ceremony)
     reason = attached.reason(ceremony.request)
+    quoted_reason = f"{ceremony.request.signer}: {reason}" if reason else None
     ticket = find_ticket(ceremony.request) if audit.shows_excerpts else None
+
+    key_kinds = [(signed.decision.signer, KeyKind.of(signed.key)) for signed in approvals_of(ceremony)]
+    findings = (finding for signed in ceremony.decisions for finding in attached.findings(signed.decision))
+
     return AuditRow(
         at=_date_of(ceremony),
         severity=severity,
         message=message,
-        wrote=texts(f"{ceremony.request.signer}: {reason}" if reason else None, ticket),
+        wrote=texts(quoted_reason, ticket),
         cells={
             "release": ceremony.release,
             "action": str(ceremony.request.action),
             "requester": _requester(ceremony),
             "approvers": _approvers(ceremony),
-            "key_kinds": key_kinds_text(
-                (signed.decision.signer, KeyKind.of(signed.key)) for signed in approvals_of(ceremony)
-            ),
+            "key_kinds": key_kinds_text(key_kinds),
             "reason": reason,
             "ticket": ticket,
-            "git_commit": git_commits(
-                finding for signed in ceremony.decisions for finding in attached.findings(signed.decision)
-            ),
+            "git_commit": git_commits(findings),
             **cells,
         },
     )
@@ -369,7 +400,9 @@ def end_reason_cell(ceremony: CeremonyState) -> str:
     """Return how a request ended, without the word "commit", which readers take for the Git commit."""
     if ceremony.is_interrupted:
         return "interrupted"
-    return "approved" if ceremony.is_committed else str(ceremony.ending or "open")
+    if ceremony.is_committed:
+        return "approved"
+    return str(ceremony.ending or "open")
 
 
 def _date_of(ceremony: CeremonyState) -> datetime:

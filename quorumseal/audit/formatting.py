@@ -48,13 +48,19 @@ _REASONS: Final = {
 
 def reason_text(error: QuorumsealError) -> str:
     """Return a clause that explains why the rules refuse something, followed by the error code."""
-    return f"{_REASONS.get(error.code_and_cause, 'the rules do not allow it')} [{error.code_and_cause}]"
+    reason = _REASONS.get(error.code_and_cause, "the rules do not allow it")
+    return f"{reason} [{error.code_and_cause}]"
 
 
 def ending_text(ending: EndReason | None) -> str:
     """Return the word that describes how a request ended, or ``still open`` if it has not ended."""
-    words = {None: "still open", EndReason.CANCELED: "canceled", EndReason.VOID: "invalid"}
-    return "refused for lack of room" if ending is EndReason.NO_ROOM else words.get(ending, str(ending))
+    words = {
+        None: "still open",
+        EndReason.CANCELED: "canceled",
+        EndReason.VOID: "invalid",
+        EndReason.NO_ROOM: "refused for lack of room",
+    }
+    return words.get(ending, str(ending))
 
 
 def request_text(request: Request | Veto | LoggedVeto) -> str:
@@ -74,7 +80,9 @@ def request_of(statement: Statement) -> str | None:
     """Return the digest of the request that a statement refers to, or None if there is no such request."""
     if isinstance(statement, Request):
         return statement.digest
-    return statement.request if isinstance(statement, Decision | RequestDeclaration) else None
+    if isinstance(statement, Decision | RequestDeclaration):
+        return statement.request
+    return None
 
 
 def statement_in(entry: Entry) -> Statement:
@@ -84,14 +92,21 @@ def statement_in(entry: Entry) -> Statement:
 
 def find_request(digest: str | None, history: LogHistory) -> Request | None:
     """Look up a request in the log by digest. The request's signature was verified when it was stored."""
-    found = history.find(index_keys.statement(digest)) if digest else ()
-    statement = statement_in(found[0].entry) if found else None
+    if not digest:
+        return None
+    logged = history.find(index_keys.statement(digest))
+    if not logged:
+        return None
+
+    statement = statement_in(logged[0].entry)
     return statement if isinstance(statement, Request) else None
 
 
 def release_in(statement: Statement, history: LogHistory) -> str | None:
     """Return the PRODUCT@VERSION that a statement refers to, or None if its request is not in the log."""
-    request = statement if isinstance(statement, Request) else find_request(request_of(statement), history)
+    if isinstance(statement, Request):
+        return release_name(statement)
+    request = find_request(request_of(statement), history)
     return None if request is None else release_name(request)
 
 

@@ -46,14 +46,16 @@ def list_lost_keys(audit: AuditScope) -> Iterator[AuditRow]:
     """
     together: dict[tuple[str, datetime | None], dict[str, KeyIncident]] = defaultdict(dict)
     for key, incident in _find_incidents(audit).items():
-        together[incident.owner, incident.requested_at or incident.revoked_at][key] = incident
+        reported_at = incident.requested_at or incident.revoked_at
+        together[incident.owner, reported_at][key] = incident
+
     for incidents in together.values():
         # An agent key may have been removed instead of revoked, so describe the key with the worst outcome.
         incident = max(incidents.values(), key=_severity)
         milestones = (incident.requested_at, incident.blocked_at, incident.unblocked_at, incident.revoked_at)
-        times = [instant for instant in milestones if instant]
-        if within := [instant for instant in times if audit.period.has(instant)]:
-            yield _describe(incident, incidents.keys(), within[0], audit)
+        times_in_period = [at for at in milestones if at and audit.period.has(at)]
+        if times_in_period:
+            yield _describe(incident, incidents.keys(), times_in_period[0], audit)
 
 
 def _severity(incident: KeyIncident) -> tuple[bool, bool, bool]:
@@ -61,96 +63,102 @@ def _severity(incident: KeyIncident) -> tuple[bool, bool, bool]:
 
 
 def _find_incidents(audit: AuditScope) -> dict[str, KeyIncident]:
-    incidents: dict[str, KeyIncident] = {}
-    for logged, block in all_blocks(audit.store):
-        for key in sorted(block.keys):
-            first = KeyIncident(
-                owner=block.owner,
-                requested_at=logged.entry.at,
-                blocked_at=next((stored.entry.at for stored in _find_blocks(key, audit)), None),
-                unblocked_at=_find_unblock_time(key, audit),
-            )
-            incident = incidents.get(key, first)
-            incidents[key] = replace(
-                incident, blockers=incident.blockers | {block.signer}, reason=incident.reason or block.reason
-            )
+    """Return the incident of each key ID, from the votes to block keys and from the policies."""
+    incidents = _find_voted_incidents(audit)
+
     previous = None
     for adopted in audit.policies():
-        old = previous
-        previous = adopted.policy
         # A recovery keeps the blocks of a discarded history, but not their votes.
         for key in sorted(blocks_of(adopted.policy)):
             owner = audit.owner_of(key)
             unblocked_at = _find_unblock_time(key, audit)
-            first = KeyIncident(owner=owner, requested_at=adopted.entry.at, unblocked_at=unblocked_at)
-            incident = incidents.get(key, first)
+            new_incident = KeyIncident(owner=owner, requested_at=adopted.entry.at, unblocked_at=unblocked_at)
+            incident = incidents.get(key, new_incident)
             incidents[key] = replace(incident, blocked_at=incident.blocked_at or adopted.entry.at)
+
         for revoked in adopted.policy.revoked_keys:
-            is_known = revoked.id in incidents and incidents[revoked.id].good_until
-            if old and is_known and (revoked in old.revoked_keys or is_planned_log(old, adopted.policy)):
-                continue  # A new log restates a cutoff as a hash that no commit entry is indexed under.
+            has_cutoff = revoked.id in incidents and incidents[revoked.id].good_until
+            if previous and has_cutoff:
+                # A new log restates a cutoff as a hash that no commit entry is indexed under.
+                is_restated = revoked in previous.revoked_keys or is_planned_log(previous, adopted.policy)
+                if is_restated:
+                    continue
+
             incident = incidents.get(revoked.id, KeyIncident(owner=audit.owner_of(revoked.id)))
             revoked_at = incident.revoked_at or adopted.entry.at
             incidents[revoked.id] = replace(incident, revoked_at=revoked_at, good_until=revoked.good_until)
+
+        previous = adopted.policy
+    return incidents
+
+
+def _find_voted_incidents(audit: AuditScope) -> dict[str, KeyIncident]:
+    """Return an incident for each key that someone voted to block."""
+    incidents: dict[str, KeyIncident] = {}
+    for logged, block in all_blocks(audit.store):
+        for key in sorted(block.keys):
+            effective_blocks = _find_blocks(key, audit)
+            new_incident = KeyIncident(
+                owner=block.owner,
+                requested_at=logged.entry.at,
+                blocked_at=effective_blocks[0].entry.at if effective_blocks else None,
+                unblocked_at=_find_unblock_time(key, audit),
+            )
+
+            incident = incidents.get(key, new_incident)
+            blockers = incident.blockers | {block.signer}
+            incidents[key] = replace(incident, blockers=blockers, reason=incident.reason or block.reason)
     return incidents
 
 
 def _find_blocks(key: str, audit: AuditScope) -> list[StoredEntry]:
     """Return the entries with which a block of a key took effect, oldest first."""
     labels = index_keys.blocked(key), index_keys.carried_block(key)
-    found = (stored for label in labels for stored in audit.store.find(label))
-    return sorted(found, key=lambda stored: stored.position)
+    blocks = (stored for label in labels for stored in audit.store.find(label))
+    return sorted(blocks, key=lambda stored: stored.position)
 
 
 def _find_unblock_time(key: str, audit: AuditScope) -> datetime | None:
     """Return when a policy ended a key's latest block."""
-    for block in _find_blocks(key, audit)[-1:]:
-        later = (logged for logged in audit.policies() if logged.position > block.position)
-        return next((logged.entry.at for logged in later if key in unblocks_of(logged.policy)), None)
+    blocks = _find_blocks(key, audit)
+    if not blocks:
+        return None
+
+    for logged in audit.policies():
+        if logged.position > blocks[-1].position and key in unblocks_of(logged.policy):
+            return logged.entry.at
     return None
 
 
 def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditScope) -> AuditRow:
-    steps = []
-    if incident.blockers:
-        who = names_text(sorted(incident.blockers))
-        steps.append(
-            f"{who} blocked it" if incident.blocked_at else f"{who} voted to block it, without a quorum"
-        )
-    if incident.revoked_at:
-        steps.append(f"the policy administrators revoked it on {day_text(incident.revoked_at)}")
-    elif incident.unblocked_at:
-        steps.append(f"the policy administrators unblocked it on {day_text(incident.unblocked_at)}")
-    elif incident.blocked_at:
-        steps.append("it has not been revoked, so consumers still accept all of its signatures")
     ceremonies = _find_dependent_releases(incident, keys, audit)
     dependent = {ceremony.release: ceremony.request for ceremony in ceremonies}
-    states = {
+    verdicts = {
         name: audit.record(request.product, request.version).verdict for name, request in dependent.items()
     }
-    invalid = tuple(name for name, verdict in states.items() if verdict.validity is Validity.REVOKED_KEY)
-    reapproved = tuple(name for name, verdict in states.items() if verdict.state is ReleaseState.APPROVED)
-    lists = {
-        f"{count_text(len(dependent), 'release')} depended on the key": tuple(dependent),
-        "Reapproved": reapproved,
-        "Neither reapproved nor revoked": invalid,
-    }
+    invalid = tuple(name for name, verdict in verdicts.items() if verdict.validity is Validity.REVOKED_KEY)
+    reapproved = tuple(name for name, verdict in verdicts.items() if verdict.state is ReleaseState.APPROVED)
+
     reason = audit.text(incident.reason)
     last_good = _find_last_good(incident, audit)
-    counts = "None of the key's signatures are valid"
-    if keys <= offline_key_ids(audit.policies()):
-        counts = "This offline key could sign only policy changes, and those changes remain valid"
-    elif last_good:
-        counts = f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
-    is_only_blocked = incident.blocked_at and not (incident.revoked_at or incident.unblocked_at)
+
+    details = []
+    if incident.revoked_at:
+        details.append(_valid_signatures_text(keys, last_good, audit))
+    if dependent:
+        releases = count_text(len(dependent), "release")
+        details.append(f"{releases} depended on the key: {names_text(dependent)}")
+    if reapproved:
+        details.append(f"Reapproved: {names_text(reapproved)}")
+    if invalid:
+        details.append(f"Neither reapproved nor revoked: {names_text(invalid)}")
+
+    needs_action = invalid or _is_only_blocked(incident)
     return AuditRow(
         at=at,
-        severity=Severity.CRITICAL if invalid or is_only_blocked else Severity.WARNING,
-        message=f"{incident.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
-        details=(
-            *([counts] if incident.revoked_at else []),
-            *(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
-        ),
+        severity=Severity.CRITICAL if needs_action else Severity.WARNING,
+        message=f"{incident.owner}'s key was reported lost or stolen: {_response_text(incident)}",
+        details=tuple(details),
         wrote=texts(reason),
         cells={
             "owner": incident.owner,
@@ -168,35 +176,78 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditS
     )
 
 
+def _is_only_blocked(incident: KeyIncident) -> bool:
+    return bool(incident.blocked_at) and not (incident.revoked_at or incident.unblocked_at)
+
+
+def _response_text(incident: KeyIncident) -> str:
+    """Describe what the signers and the policy administrators did about a key."""
+    steps = []
+    if incident.blockers:
+        who = names_text(sorted(incident.blockers))
+        if incident.blocked_at:
+            steps.append(f"{who} blocked it")
+        else:
+            steps.append(f"{who} voted to block it, without a quorum")
+
+    if incident.revoked_at:
+        steps.append(f"the policy administrators revoked it on {day_text(incident.revoked_at)}")
+    elif incident.unblocked_at:
+        steps.append(f"the policy administrators unblocked it on {day_text(incident.unblocked_at)}")
+    elif incident.blocked_at:
+        steps.append("it has not been revoked, so consumers still accept all of its signatures")
+    return "; ".join(steps)
+
+
+def _valid_signatures_text(keys: Set[str], last_good: StoredEntry | None, audit: AuditScope) -> str:
+    """Describe which signatures of revoked keys are still valid."""
+    if keys <= offline_key_ids(audit.policies()):
+        return "This offline key could sign only policy changes, and those changes remain valid"
+    if last_good:
+        return f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
+    return "None of the key's signatures are valid"
+
+
 def _fingerprint_of(key: str, audit: AuditScope) -> str:
     """Return a key's fingerprint, because ``join`` and ``policy show`` display fingerprints, not key IDs."""
     return fingerprint(audit.owners[key][1]) if key in audit.owners else key
 
 
 def _find_last_good(incident: KeyIncident, audit: AuditScope) -> StoredEntry | None:
-    found = audit.store.find(index_keys.head(incident.good_until)) if incident.good_until else ()
-    return found[-1] if found else None
+    if not incident.good_until:
+        return None
+    commits = audit.store.find(index_keys.head(incident.good_until))
+    return commits[-1] if commits else None
 
 
 def _find_dependent_releases(
     incident: KeyIncident, keys: Set[str], audit: AuditScope
 ) -> Iterator[CeremonyState]:
     """Yield the releases that depend on these keys and were approved between the theft and the revocation."""
-    if incident.good_until is None or (revoked_at := incident.revoked_at) is None:
+    if incident.good_until is None or incident.revoked_at is None:
         return
-    start = last_good.position if (last_good := _find_last_good(incident, audit)) else -1
-    later = [*find_backward(audit.store, index_keys.COMMITS, after=start)]
-    commits = (stored for stored in reversed(later) if stored.entry.at <= revoked_at)
-    for ceremony_state in audit.load(stored.entry.ceremony or "" for stored in commits):
-        ceremony = ceremony_state.ceremony
-        if ceremony_state.request.action.releases:
-            validity = validity_of(ceremony_state, audit.state, audit.store, at=audit.at)
-            listed = ceremony.policy.log.witnesses
-            witnesses = (witness.key for witness in listed if witness.name in ceremony_state.witnessed)
-            decision_keys = (decision.key for decision in ceremony.decisions)
-            used = {key.id for key in (ceremony.request_key, *decision_keys, *witnesses)}
-            loses_quorum = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
-            if used & keys & validity.void_keys and (
-                loses_quorum or validity.condition is Validity.REVOKED_KEY
-            ):
-                yield ceremony_state
+
+    last_good = _find_last_good(incident, audit)
+    start = last_good.position if last_good else -1
+    newest_first = list(find_backward(audit.store, index_keys.COMMITS, after=start))
+    commits = (stored for stored in reversed(newest_first) if stored.entry.at <= incident.revoked_at)
+
+    for ceremony in audit.load(stored.entry.ceremony or "" for stored in commits):
+        if ceremony.request.action.releases and _depends_on(ceremony, keys, audit):
+            yield ceremony
+
+
+def _depends_on(release: CeremonyState, keys: Set[str], audit: AuditScope) -> bool:
+    """Return whether a release has a void signature by one of these keys, and needs its void signatures."""
+    ceremony = release.ceremony
+    validity = validity_of(release, audit.state, audit.store, at=audit.at)
+
+    witnesses = ceremony.policy.log.witnesses
+    used_keys = {ceremony.request_key.id}
+    used_keys.update(decision.key.id for decision in ceremony.decisions)
+    used_keys.update(witness.key.id for witness in witnesses if witness.name in release.witnessed)
+    if not used_keys & keys & validity.void_keys:
+        return False
+
+    loses_quorum = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
+    return loses_quorum or validity.condition is Validity.REVOKED_KEY

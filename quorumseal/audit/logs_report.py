@@ -30,25 +30,34 @@ def list_new_logs(audit: AuditScope) -> Iterator[AuditRow]:
     for new in all_logs(audit.store)[1:]:
         if not audit.period.has(new.entry.at):
             continue
-        before, after = (set(outcomes_before(end, audit)) for end in (new.position, new.position + 1))
-        omitted = {outcome.commit for outcome in before - after}
-        commits = (logged.entry for logged in audit.store.find(index_keys.COMMITS, before=new.position))
-        requests = (find_request(entry.ceremony, audit.store) for entry in commits if entry.digest in omitted)
-        dropped = [request_text(request) for request in requests if request]
+
+        omitted = _list_omitted(new, audit)
         previous = LoggedPolicy.of(audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0])
-        is_planned = is_planned_log(previous.policy, new.policy)
-        verb = "retires" if is_planned else "omits"
-        details = [f"The new log {verb} {names_text(dropped)}"] if dropped else []
-        usual_severity = Severity.FACT if is_planned else Severity.WARNING
-        what = "a planned new log" if is_planned else "a new log; the old log may have continued"
+        if is_planned_log(previous.policy, new.policy):
+            severity = Severity.FACT
+            what = "a planned new log"
+            verb = "retires"
+        else:
+            severity = Severity.CRITICAL if omitted else Severity.WARNING
+            what = "a new log; the old log may have continued"
+            verb = "omits"
+
+        signers = signers_of(new)
         yield AuditRow(
             at=new.entry.at,
-            severity=Severity.CRITICAL if dropped and not is_planned else usual_severity,
-            message=f"{names_text(signers_of(new))} started {what}",
-            details=tuple(details),
-            cells={
-                "origin": new.policy.log.origin,
-                "signers": signers_of(new),
-                "omitted": tuple(dropped),
-            },
+            severity=severity,
+            message=f"{names_text(signers)} started {what}",
+            details=(f"The new log {verb} {names_text(omitted)}",) if omitted else (),
+            cells={"origin": new.policy.log.origin, "signers": signers, "omitted": omitted},
         )
+
+
+def _list_omitted(new: LoggedPolicy, audit: AuditScope) -> tuple[str, ...]:
+    """Describe the approved requests that a new log did not inherit."""
+    before = set(outcomes_before(new.position, audit))
+    after = set(outcomes_before(new.position + 1, audit))
+    omitted = {outcome.commit for outcome in before - after}
+
+    commits = (logged.entry for logged in audit.store.find(index_keys.COMMITS, before=new.position))
+    requests = (find_request(entry.ceremony, audit.store) for entry in commits if entry.digest in omitted)
+    return tuple(request_text(request) for request in requests if request)

@@ -24,22 +24,24 @@ class Period(JsonObject):
 
     def has(self, at: datetime) -> bool:
         """Return whether a point in time is within the period."""
-        return (self.since is None or self.since <= at) and (self.until is None or at < self.until)
+        if self.since is not None and at < self.since:
+            return False
+        return self.until is None or at < self.until
 
     def contains(self, other: "Period") -> bool:
         """Return whether another period is entirely within this period."""
         starts_within = self.since is None or (other.since is not None and self.since <= other.since)
-        return starts_within and (
-            self.until is None or (other.until is not None and other.until <= self.until)
-        )
+        ends_within = self.until is None or (other.until is not None and other.until <= self.until)
+        return starts_within and ends_within
 
     def overlaps(self, start: datetime, end: datetime | None) -> bool:
         """Return whether a time range overlaps the period.
 
         An ``end`` of None means that the time range is ongoing.
         """
-        has_begun = self.until is None or start < self.until
-        return has_begun and (self.since is None or end is None or self.since < end)
+        starts_before_end = self.until is None or start < self.until
+        ends_after_start = self.since is None or end is None or self.since < end
+        return starts_before_end and ends_after_start
 
 
 def read_start(text: str) -> datetime:
@@ -55,7 +57,9 @@ def read_end(text: str) -> datetime:
 def _read_span(text: str) -> tuple[datetime, datetime]:
     with suppress(ValueError):
         if quarter := re.fullmatch(_QUARTER, text, re.ASCII):
-            first = datetime(int(quarter[1]), 3 * int(quarter[2]) - 2, 1, tzinfo=UTC)
+            year = int(quarter[1])
+            first_month = 3 * int(quarter[2]) - 2
+            first = datetime(year, first_month, 1, tzinfo=UTC)
             return first, add_months(first, 3)
         if re.fullmatch(_MONTH, text, re.ASCII):
             first = datetime.fromisoformat(f"{text}-01T00:00Z")
@@ -66,6 +70,7 @@ def _read_span(text: str) -> tuple[datetime, datetime]:
         if re.fullmatch(_INSTANT, text, re.ASCII):
             instant = truncate_to_milliseconds(datetime.fromisoformat(text).astimezone(UTC))
             return instant, instant
+
     raise ArgumentTypeError(
         "expected a quarter, month, day, or time: 2027-Q1, 2027-01, 2027-01-04, or 2027-01-04T09:00Z"
     )

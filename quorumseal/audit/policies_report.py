@@ -50,32 +50,50 @@ def list_policies(audit: AuditScope) -> Iterator[AuditRow]:
     former = set[str]()
     targets = set[Target]()
     last_holders: dict[str, frozenset[str]] = {}
+
     for new in audit.policies():
-        if isinstance(settings := settings_of(new.policy), PolicySettings):
+        settings = settings_of(new.policy)
+        if isinstance(settings, PolicySettings):
             targets.update(settings.targets or ())
+
         relaxed = list[str]()
         routine = list[str]()
-        what = "changed the policy"
         if old is not None:
+            what = "changed the policy"
             for change in compare_policies(old.root, old.policy, new.root, new.policy, audit.owners):
-                is_relaxed = change.weakens and _relaxes_control(change, old, new, former, targets)
-                (relaxed if is_relaxed else routine).append(change_text(change))
+                if change.weakens and _relaxes_control(change, old, new, former, targets):
+                    relaxed.append(change_text(change))
+                else:
+                    routine.append(change_text(change))
             relaxed += _revived_keys(old, new, audit)
+        elif new.policy.history:
+            what = "signed the earliest policy in this copy"
         else:
-            created = f"created the organization {new.root.organization}"
-            what = "signed the earliest policy in this copy" if new.policy.history else created
+            what = f"created the organization {new.root.organization}"
+
         # A product's last holders are remembered, so removing its key first does not hide a weaker successor.
-        shared = threshold_keys_of(new.policy)
-        for product in sorted(product for listed in new.policy.release_keys for product in listed.products):
-            holders = shared[product].holders if product in shared else frozenset()
+        for product, holders in _holders_by_product(new):
             if dropped := sorted(last_holders.get(product, holders) - holders):
                 relaxed.append(f"The release key of {product} no longer needs a share of {all_of(dropped)}.")
             last_holders[product] = holders
+
         if audit.period.has(new.entry.at):
             yield _describe(new, what, tuple(relaxed), tuple(routine))
+
         old = new
         former.update(product for rule in new.policy.rules for product in rule.products)
         former.update(listed.key.id for listed in new.policy.release_keys)
+
+
+def _holders_by_product(logged: LoggedPolicy) -> Iterator[tuple[str, frozenset[str]]]:
+    """Yield each product that has a release key, with the holders of the key's shares, if it has any."""
+    threshold_keys = threshold_keys_of(logged.policy)
+    products = (product for listed in logged.policy.release_keys for product in listed.products)
+    for product in sorted(products):
+        if product in threshold_keys:
+            yield product, threshold_keys[product].holders
+        else:
+            yield product, frozenset()
 
 
 def _describe(
@@ -83,12 +101,20 @@ def _describe(
 ) -> AuditRow:
     """Build the row for a policy. ``what`` says what its signers did, if they relaxed no control."""
     signers = signers_of(logged)
-    also = "Also: " if relaxed else ""
+    if relaxed:
+        severity = Severity.WARNING
+        message = f"{all_of(signers)} relaxed a control in the policy"
+        details = relaxed + tuple(f"Also: {change}" for change in routine)
+    else:
+        severity = Severity.FACT
+        message = f"{all_of(signers)} {what}"
+        details = routine
+
     return AuditRow(
         at=logged.entry.at,
-        severity=Severity.WARNING if relaxed else Severity.FACT,
-        message=f"{all_of(signers)} {'relaxed a control in the policy' if relaxed else what}",
-        details=(*relaxed, *(also + change for change in routine)),
+        severity=severity,
+        message=message,
+        details=details,
         cells={
             "signers": signers,
             "relaxed_controls": relaxed,
@@ -115,13 +141,15 @@ def _relaxes_control(
             return key.id in former
         case "target_added", {"new": Target(product=product, location=str(location))}:
             # A product with a weak rule must not publish where users get another product.
-            taken = {_package_of(own.location) for own in targets if own.location and own.product != product}
+            other_targets = (target for target in targets if target.product != product)
+            taken = {_package_of(target.location) for target in other_targets if target.location}
             return _package_of(location) in taken
         case "target_added", _:
             return False
         case "rule_changed", {"old": Rule() as was, "new": Rule() as now}:
             # More requesters, such as a CI job, still need the same approvals.
-            return is_weaker_rule(now.action, replace(was, requesters=was.requesters | now.requesters), now)
+            with_new_requesters = replace(was, requesters=was.requesters | now.requesters)
+            return is_weaker_rule(now.action, with_new_requesters, now)
         case "signer", {"old": Signer() as before, "new": Signer() as after}:
             return before.machine != after.machine
         case "root", _:
@@ -136,8 +164,10 @@ def _relaxes_control(
 
 def _package_of(location: str) -> tuple[str, str]:
     """Return a location's kind and the last part of its name, so that another spelling cannot disguise it."""
-    kind, _, name = location.lower().partition(" ")[0].partition(":")
-    return kind, re.sub(r"\.git\b|[._-]", "", name).rstrip("/").rpartition("/")[2]
+    address, _, _ = location.lower().partition(" ")
+    kind, _, name = address.partition(":")
+    normalized = re.sub(r"\.git\b|[._-]", "", name).rstrip("/")
+    return kind, normalized.rpartition("/")[2]
 
 
 def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditScope) -> Iterator[str]:
@@ -146,17 +176,21 @@ def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditScope) -> It
     Honest agents never sign such a change, because it makes a thief's releases valid again. The commits are
     compared instead of the cutoffs, because a new log can restate a cutoff and reorder what it inherits.
     """
-    if old.policy.revoked_keys != new.policy.revoked_keys:
-        before, after = (_covered_by_cutoffs(logged, audit) for logged in (old, new))
-        for key in sorted(before.keys() & after.keys()):
-            if added := after[key] - before[key]:
-                requests = count_text(len(added), "approved request")
-                yield f"Accept the revoked key of {audit.owner_of(key)} again for {requests}."
+    if old.policy.revoked_keys == new.policy.revoked_keys:
+        return
+
+    before = _covered_by_cutoffs(old, audit)
+    after = _covered_by_cutoffs(new, audit)
+    for key in sorted(before.keys() & after.keys()):
+        if added := after[key] - before[key]:
+            requests = count_text(len(added), "approved request")
+            yield f"Accept the revoked key of {audit.owner_of(key)} again for {requests}."
 
 
 def _covered_by_cutoffs(logged: LoggedPolicy, audit: AuditScope) -> dict[str, set[Outcome]]:
     """Return the outcomes for which each revoked key counts. Of two cutoffs, the earlier one applies (V4)."""
-    heads = heads_of(outcomes := outcomes_before(logged.position + 1, audit))
+    outcomes = outcomes_before(logged.position + 1, audit)
+    heads = heads_of(outcomes)
     cutoffs = ((heads.index(key.good_until), key.id) for key in logged.policy.revoked_keys)
     return {key: set(outcomes[:count]) for count, key in sorted(cutoffs, reverse=True)}
 
@@ -166,11 +200,14 @@ def list_weak_keys(audit: AuditScope) -> Iterator[AuditRow]:
 
     Every policy that was active during the period counts. A row has the time of the first such policy.
     """
-    policies = [*audit.policies()]
+    policies = list(audit.policies())
     reported = set[str]()
     for logged, successor in zip_longest(policies, policies[1:]):
-        is_active = audit.period.overlaps(logged.entry.at, successor.entry.at if successor else None)
-        for weak in find_weak_keys(logged.policy) if is_active else ():
+        replaced_at = successor.entry.at if successor else None
+        if not audit.period.overlaps(logged.entry.at, replaced_at):
+            continue
+
+        for weak in find_weak_keys(logged.policy):
             message = fill_template(TOO_FEW_HOLDERS, weak.facts)
             if message not in reported:
                 reported.add(message)

@@ -40,12 +40,18 @@ class AuditRow(Frozen, kw_only=True):
 
 def exceptions_in(rows: Iterable[AuditRow]) -> tuple[AuditRow, ...]:
     """Return the rows that are exceptions or rule violations, with the most severe rows first."""
-    return tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.severity.rank))
+    exceptions = [row for row in rows if row.is_exception]
+    return tuple(sorted(exceptions, key=lambda row: row.severity.rank))
 
 
 def texts(text: str | None, ticket: str | None = None) -> tuple[str, ...]:
     """Return a signer's text and ticket reference for quoting, omitting whichever is absent."""
-    return tuple(filter(None, [text, f"Ticket: {ticket}" if ticket else None]))
+    quotes = []
+    if text:
+        quotes.append(text)
+    if ticket:
+        quotes.append(f"Ticket: {ticket}")
+    return tuple(quotes)
 
 
 def key_kinds_text(approvers: Iterable[tuple[str, KeyKind]]) -> tuple[str, ...]:

@@ -78,8 +78,8 @@ class AuditScope(ABC):
 
     def ceremonies_of(self, product: str, version: str) -> list[CeremonyState]:
         """Return all ceremonies for one version of a product, oldest first."""
-        found = self.store.find(index_keys.requests(product, version))
-        return [self.ceremony(stored.entry.ceremony or "") for stored in found]
+        requests = self.store.find(index_keys.requests(product, version))
+        return [self.ceremony(stored.entry.ceremony or "") for stored in requests]
 
     def committed(self, ceremonies: Iterable[CeremonyState]) -> Iterator[CeremonyState]:
         """Yield the ceremonies that were committed during the audit period."""
@@ -89,13 +89,8 @@ class AuditScope(ABC):
     def record(self, product: str, version: str) -> ReleaseRecord:
         """Build the record of a release as of ``at``."""
         ceremonies = self.ceremonies_of(product, version)
-        return make_record(
-            ceremonies,
-            self.state,
-            self.store,
-            self.attachments(digests_to_read(ceremonies, self.store)),
-            at=self.at,
-        )
+        attachments = self.attachments(digests_to_read(ceremonies, self.store))
+        return make_record(ceremonies, self.state, self.store, attachments, at=self.at)
 
     def policies(self) -> Iterator[LoggedPolicy]:
         """Yield every policy in the log, oldest first."""
@@ -108,17 +103,23 @@ class AuditScope(ABC):
     @cached_property
     def owners(self) -> dict[str, tuple[str, Key]]:
         """Maps the ID of every key that a policy has ever listed to the owner's name and the public key."""
-        found: dict[str, tuple[str, Key]] = {}
+        owners: dict[str, tuple[str, Key]] = {}
         for logged in self.policies():
-            policy = logged.policy
-            signers = (*logged.policy.signers, *logged.root.signers)
-            held = [
-                *((signer.name, key) for signer in signers for key in signer.keys),
-                *((key.name, key.key) for key in agent_keys_of(policy)),
-                *((witness_owner(witness.name), witness.key) for witness in policy.log.witnesses),
-                *(("the release key", key.key) for key in policy.release_keys),
-                ("the coordinator", policy.log.key),
-            ]
-            for name, key in held:
-                found.setdefault(key.id, (name, key))
-        return found
+            for name, key in _listed_keys(logged):
+                owners.setdefault(key.id, (name, key))
+        return owners
+
+
+def _listed_keys(logged: LoggedPolicy) -> Iterator[tuple[str, Key]]:
+    """Yield the owner's name and the public key for each key that a policy or its root lists."""
+    policy = logged.policy
+    for signer in (*policy.signers, *logged.root.signers):
+        for key in signer.keys:
+            yield signer.name, key
+    for agent in agent_keys_of(policy):
+        yield agent.name, agent.key
+    for witness in policy.log.witnesses:
+        yield witness_owner(witness.name), witness.key
+    for release_key in policy.release_keys:
+        yield "the release key", release_key.key
+    yield "the coordinator", policy.log.key

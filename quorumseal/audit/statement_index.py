@@ -52,17 +52,24 @@ class AttachmentReference(Frozen):
 
 def audit_keys_of(statement: Statement) -> list[AuditIndexKey]:
     """Return the extra index keys that apply to a statement."""
-    request = statement if isinstance(statement, Request) else None
-    applies = {
-        AuditIndexKey.DECISION: isinstance(statement, Decision),
-        AuditIndexKey.REJECTION: isinstance(statement, Rejection),
-        AuditIndexKey.VETO: isinstance(statement, Veto),
-        AuditIndexKey.RECEIPT: isinstance(statement, Receipt),
-        AuditIndexKey.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
-        AuditIndexKey.WAIVER: request is not None and bool(request.waivers),
-        AuditIndexKey.LIFT: request is not None and bool(request.lifts),
-    }
-    return [index_key for index_key in AuditIndexKey if applies[index_key]]
+    keys = []
+    if isinstance(statement, Decision):
+        keys.append(AuditIndexKey.DECISION)
+    if isinstance(statement, Rejection):
+        keys.append(AuditIndexKey.REJECTION)
+    if isinstance(statement, Veto):
+        keys.append(AuditIndexKey.VETO)
+    if isinstance(statement, Receipt):
+        keys.append(AuditIndexKey.RECEIPT)
+
+    if isinstance(statement, Request):
+        if statement.action is Action.BREAK_GLASS:
+            keys.append(AuditIndexKey.BREAK_GLASS)
+        if statement.waivers:
+            keys.append(AuditIndexKey.WAIVER)
+        if statement.lifts:
+            keys.append(AuditIndexKey.LIFT)
+    return keys
 
 
 def references_of(statement: Statement, at: datetime) -> Iterator[AttachmentReference]:
@@ -76,12 +83,16 @@ def references_of(statement: Statement, at: datetime) -> Iterator[AttachmentRefe
 def _attached_to(statement: Statement) -> Iterator[tuple[AttachmentKind, str | None]]:
     notes = statement_notes(statement)
     if isinstance(notes, RequestNotes):
-        yield from ((AttachmentKind.EVIDENCE, evidence.attachment) for evidence in notes.evidence)
+        for evidence in notes.evidence:
+            yield AttachmentKind.EVIDENCE, evidence.attachment
         texts = [notes.reason]
     elif isinstance(notes, DecisionNotes):
         if notes.findings or isinstance(statement, Approval):
             yield AttachmentKind.FINDINGS, notes.findings
         texts = [notes.reason]
     else:
-        texts = [*attachments_of(statement)]
-    yield from ((AttachmentKind.TEXT, digest) for digest in texts if digest)
+        texts = list(attachments_of(statement))
+
+    for digest in texts:
+        if digest:
+            yield AttachmentKind.TEXT, digest

@@ -40,42 +40,75 @@ def _list_warnings(audit: AuditScope) -> Iterator[AuditRow]:
     retries = [row for row in list_retries(audit) if row.is_exception]
     overruled = {(row.cells["release"], row.at) for row in retries}
     emergencies = {row.cells["release"] for row in retries if row.cells["action"] == Action.BREAK_GLASS}
+
     for ceremony in audit.load(_find_warned(audit)):
-        attached = audit.attached(ceremony)
-        approvals = approvals_of(ceremony)
-        shown, unknown = _read_findings(approvals, attached)
-        if not (seen := [shared for shared in shown if shared.finding.is_warning]) and not unknown:
-            continue  # Only a signer who rejected the request saw a warning.
-        decisions = (approval.decision for approval in approvals)
-        reasons = [(decision.signer, text) for decision in decisions if (text := attached.reason(decision))]
-        who = {name for shared in seen for name in shared.signed_by}
-        silent = sorted(who - {name for name, _ in reasons})
-        quoted_reasons = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
-        codes = {shared.finding.code for shared in seen}
-        severity = Severity.UNKNOWN if unknown else Severity.FACT
-        # Only a critical finding is an exception. An overruled rejection is one too, and is reported here
-        # unless the retries query reports it.
-        is_reported = (ceremony.release, ceremony.ended_at) in overruled or ceremony.release in emergencies
-        is_critical = any(shared.finding.severity is Severity.CRITICAL for shared in seen)
-        if is_critical or (codes & {"rejected", "rejected-before"} and not is_reported):
-            severity = seen[0].finding.severity
-        found = tuple(_quote(shared, "shown to", audit) for shared in seen)
-        row = describe_ceremony(
-            ceremony,
-            audit,
-            _describe_accepted(ceremony, seen)
-            if seen
-            else f"{request_text(ceremony.request)} may have had warnings",
-            severity,
-            accepted_by=tuple(sorted(who)),
-            accepted_warnings=tuple(sorted(codes)),
-            approver_reasons=quoted_reasons,
-            findings=found,
-            findings_missing_from=unknown,
-        )
-        unexplained = [f"No reason was recorded for {names_text(silent)}"] if silent and is_critical else []
-        details = (*unexplained, *_describe_unknown(unknown))
-        yield replace(row, details=details, wrote=(*(quoted_reasons or row.wrote), *found))
+        is_retry = (ceremony.release, ceremony.ended_at) in overruled or ceremony.release in emergencies
+        if row := _describe_warnings(ceremony, audit, is_retry=is_retry):
+            yield row
+
+
+def _describe_warnings(ceremony: CeremonyState, audit: AuditScope, *, is_retry: bool) -> AuditRow | None:
+    """Return the row for a request's accepted warnings. Set ``is_retry`` if the retries query reports it."""
+    attached = audit.attached(ceremony)
+    approvals = approvals_of(ceremony)
+    shown, missing_from = _read_findings(approvals, attached)
+    warnings = [shared for shared in shown if shared.finding.is_warning]
+    if warnings:
+        message = _describe_accepted(ceremony, warnings)
+    elif missing_from:
+        message = f"{request_text(ceremony.request)} may have had warnings"
+    else:
+        return None  # Only a signer who rejected the request saw a warning.
+
+    reasons = list(_read_reasons(approvals, attached))
+    accepted_by = {name for shared in warnings for name in shared.signed_by}
+    without_reason = accepted_by - {name for name, _ in reasons}
+    details: list[str] = []
+    if without_reason and _has_critical(warnings):
+        details.append(f"No reason was recorded for {names_text(sorted(without_reason))}")
+    details += _describe_unknown(missing_from)
+
+    quoted_reasons = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
+    quoted_findings = tuple(_quote(shared, "shown to", audit) for shared in warnings)
+    row = describe_ceremony(
+        ceremony,
+        audit,
+        message,
+        _severity_of_accepted(warnings, missing_from, is_retry=is_retry),
+        accepted_by=tuple(sorted(accepted_by)),
+        accepted_warnings=_codes_of(warnings),
+        approver_reasons=quoted_reasons,
+        findings=quoted_findings,
+        findings_missing_from=missing_from,
+    )
+    explanation = quoted_reasons or row.wrote
+    return replace(row, details=tuple(details), wrote=explanation + quoted_findings)
+
+
+def _severity_of_accepted(
+    warnings: Sequence[SharedFinding], missing_from: Sequence[str], *, is_retry: bool
+) -> Severity:
+    # Only a critical finding is an exception. An overruled rejection is one too, and is reported here
+    # unless the retries query reports it.
+    overrules_rejection = any(shared.finding.code in ("rejected", "rejected-before") for shared in warnings)
+    if _has_critical(warnings) or (overrules_rejection and not is_retry):
+        return warnings[0].finding.severity
+    return Severity.UNKNOWN if missing_from else Severity.FACT
+
+
+def _has_critical(findings: Iterable[SharedFinding]) -> bool:
+    return any(shared.finding.severity is Severity.CRITICAL for shared in findings)
+
+
+def _codes_of(findings: Iterable[SharedFinding]) -> tuple[str, ...]:
+    return tuple(sorted({shared.finding.code for shared in findings}))
+
+
+def _read_reasons(approvals: Iterable[SignedDecision], attached: AttachmentSet) -> Iterator[tuple[str, str]]:
+    """Yield the signer and the reason of each approval that has a reason."""
+    for approval in approvals:
+        if reason := attached.reason(approval.decision):
+            yield approval.decision.signer, reason
 
 
 def list_disagreements(audit: AuditScope) -> Iterator[AuditRow]:
@@ -89,28 +122,38 @@ def list_disagreements(audit: AuditScope) -> Iterator[AuditRow]:
 
 def _list_disagreements(audit: AuditScope) -> Iterator[AuditRow]:
     for ceremony in audit.load(_find_warned(audit)):
-        approvals = [decision for decision in approvals_of(ceremony) if not decision.key.is_passkey]
-        shown, unknown = _read_findings(approvals, audit.attached(ceremony))
-        agents = {decision.decision.signer for decision in approvals}
-        compared = [shared for shared in shown if _is_compared(shared.finding)]
-        differing = [shared for shared in compared if agents - {*shared.signed_by, *unknown}]
-        if len(agents) == 1 or not (differing or unknown):
+        approvals = [approval for approval in approvals_of(ceremony) if not approval.key.is_passkey]
+        shown, missing_from = _read_findings(approvals, audit.attached(ceremony))
+        agents = {approval.decision.signer for approval in approvals}
+        if len(agents) == 1:
             continue
-        warning_codes = {shared.finding.code for shared in differing if shared.finding.is_warning}
-        is_unexpected = any(code not in REVIEWER_SPECIFIC_WARNINGS for code in warning_codes)
-        found = tuple(_quote(shared, "reported only by", audit) for shared in differing)
+
+        agents_with_findings = agents - set(missing_from)
+        compared = [shared for shared in shown if _is_compared(shared.finding)]
+        differing = [shared for shared in compared if not agents_with_findings.issubset(shared.signed_by)]
+        if not differing and not missing_from:
+            continue
+
+        quoted_findings = tuple(_quote(shared, "reported only by", audit) for shared in differing)
         verb = "had" if differing else "may have had"
         who = _signers_text(sorted(agents), ceremony)
         row = describe_ceremony(
             ceremony,
             audit,
             f"{who} {verb} different findings for {request_text(ceremony.request)}",
-            Severity.WARNING if is_unexpected else Severity.UNKNOWN if unknown else Severity.FACT,
-            differing_findings=tuple(sorted({shared.finding.code for shared in differing})),
-            findings=found,
-            findings_missing_from=unknown,
+            _severity_of_disagreement(differing, missing_from),
+            differing_findings=_codes_of(differing),
+            findings=quoted_findings,
+            findings_missing_from=missing_from,
         )
-        yield replace(row, details=_describe_unknown(unknown), wrote=found)
+        yield replace(row, details=_describe_unknown(missing_from), wrote=quoted_findings)
+
+
+def _severity_of_disagreement(differing: Iterable[SharedFinding], missing_from: Sequence[str]) -> Severity:
+    for shared in differing:
+        if shared.finding.is_warning and shared.finding.code not in REVIEWER_SPECIFIC_WARNINGS:
+            return Severity.WARNING
+    return Severity.UNKNOWN if missing_from else Severity.FACT
 
 
 def _find_warned(audit: AuditScope) -> Iterator[str]:
@@ -120,6 +163,7 @@ def _find_warned(audit: AuditScope) -> Iterator[str]:
     """
     commits = audit.scan(index_keys.COMMITS)
     committed = {stored.entry.ceremony for stored in commits if audit.period.has(stored.entry.at)}
+
     for reference in audit.references():
         if reference.content is AttachmentKind.FINDINGS and reference.request in committed:
             is_warned = any(finding.is_warning for finding in findings_of(reference, audit))
@@ -133,41 +177,58 @@ def _is_compared(finding: Finding) -> bool:
 
     Findings about other approvers are not compared, because they depend on the order of the approvals.
     """
-    is_own = finding.code not in (COLLEAGUE_WARNED, "rejected")
-    return finding.code in _BASELINE or (finding.is_warning and is_own)
+    if finding.code in _BASELINE:
+        return True
+    is_about_others = finding.code in (COLLEAGUE_WARNED, "rejected")
+    return finding.is_warning and not is_about_others
 
 
 def _read_findings(
     approvals: Iterable[SignedDecision], attached: AttachmentSet
 ) -> tuple[list[SharedFinding], tuple[str, ...]]:
     """Return the readable findings, and the names of the signers whose findings are unavailable."""
-    shared = merge_findings((decision.decision for decision in approvals), attached)
-    unknown = next((finding.signed_by for finding in shared if finding.finding == MISSING_FINDINGS), ())
-    return [finding for finding in shared if finding.finding != MISSING_FINDINGS], unknown
+    merged = merge_findings((approval.decision for approval in approvals), attached)
+    readable = [shared for shared in merged if shared.finding != MISSING_FINDINGS]
+    missing_from = next((shared.signed_by for shared in merged if shared.finding == MISSING_FINDINGS), ())
+    return readable, missing_from
 
 
 def _describe_accepted(ceremony: CeremonyState, seen: Iterable[SharedFinding]) -> str:
     """Describe who accepted which warnings. Each signer is listed with only the warnings that they signed."""
-    codes: dict[str, set[str]] = defaultdict(set)
+    codes_by_signer: dict[str, set[str]] = defaultdict(set)
     for shared in seen:
         for name in shared.signed_by:
-            codes[name].add(shared.finding.code)
-    alike: dict[frozenset[str], list[str]] = defaultdict(list)
-    for name in sorted(codes):
-        alike[frozenset(codes[name])].append(name)
-    (who, what), *others = (
-        (_signers_text(names, ceremony), warnings_text(group_codes)) for group_codes, names in alike.items()
-    )
-    first = f"{who} approved {request_text(ceremony.request)}, accepting {what}"
-    return "; ".join([first, *(f"{who} accepted {what}" for who, what in others)])
+            codes_by_signer[name].add(shared.finding.code)
+
+    signers_by_codes: dict[frozenset[str], list[str]] = defaultdict(list)
+    for name in sorted(codes_by_signer):
+        signers_by_codes[frozenset(codes_by_signer[name])].append(name)
+
+    clauses: list[str] = []
+    for codes, names in signers_by_codes.items():
+        who = _signers_text(names, ceremony)
+        what = warnings_text(codes)
+        if not clauses:
+            clauses.append(f"{who} approved {request_text(ceremony.request)}, accepting {what}")
+        else:
+            clauses.append(f"{who} accepted {what}")
+    return "; ".join(clauses)
 
 
 def _signers_text(names: Sequence[str], ceremony: CeremonyState) -> str:
     approvals = approvals_of(ceremony)
     by_agent = {approval.decision.signer for approval in approvals if not approval.key.is_passkey}
-    how = {name: " (by passkey)" for name in names if name not in by_agent}
-    how |= {signer.name: " (machine signer)" for signer in ceremony.ceremony.policy.signers if signer.machine}
-    return names_text((name + how.get(name, "") for name in names), limit=len(names))
+    machines = {signer.name for signer in ceremony.ceremony.policy.signers if signer.machine}
+
+    labels = []
+    for name in names:
+        if name in machines:
+            labels.append(f"{name} (machine signer)")
+        elif name in by_agent:
+            labels.append(name)
+        else:
+            labels.append(f"{name} (by passkey)")
+    return names_text(labels, limit=len(labels))
 
 
 def _describe_unknown(names: Sequence[str]) -> tuple[str, ...]:
