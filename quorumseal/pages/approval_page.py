@@ -30,6 +30,7 @@ def write_page(coordinator: str) -> bytes:
     """
     if not is_coordinator_origin(coordinator):
         raise ValueError("the coordinator's URL must be an origin such as https://releases.acme.example")
+
     script = "\n".join(_read(f"{name}.js") for name in _SCRIPTS)
     style = _read("phone.css")
     parts = {"script": script, "script_hash": _hash(script), "style": style, "style_hash": _hash(style)}
@@ -38,8 +39,9 @@ def write_page(coordinator: str) -> bytes:
 
 def is_our_page(page: bytes) -> bool:
     """Return whether a page is exactly what this version generates for the coordinator that it names."""
-    named = found[1].decode() if (found := _COORDINATOR.search(page)) else ""
-    return is_coordinator_origin(named) and page == write_page(named)
+    match = _COORDINATOR.search(page)
+    coordinator = match[1].decode() if match else ""
+    return is_coordinator_origin(coordinator) and page == write_page(coordinator)
 
 
 def _read(name: str) -> str:

@@ -32,16 +32,17 @@ class OrganizationView:
     def members(self) -> Iterator[Member]:
         """Yield a row for each signer in the policy."""
         policy = self._state.policy
-        duties = {
+        names_by_duty = {
             "machine signer": {signer.name for signer in policy.signers if signer.machine},
             "administrator": {signer.name for signer in self._state.root.signers},
             "witness": {witness_owner(witness.name) for witness in policy.log.witnesses},
         }
+
         for signer in policy.signers:
             yield Member(
                 name=signer.name,
                 roles=tuple(sorted(signer.roles - {EVERYONE})),
-                duties=tuple(duty for duty, names in duties.items() if signer.name in names),
+                duties=tuple(duty for duty, names in names_by_duty.items() if signer.name in names),
                 listed_keys=tuple((key_text(key), key.id in self._state.blocked) for key in signer.keys),
             )
 

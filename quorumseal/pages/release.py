@@ -56,17 +56,17 @@ class ReleaseView:
         self.requests = sorted(
             record.shown_requests, key=lambda request: (not request.is_open, not request.escalates)
         )
+
         shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
         self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.severity.rank)
         self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
         self.git_commits = git_commits(shared.finding for shared in record.findings)
-        self.witnesses = list(map(witness_owner, record.witnesses))
         self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
+        self._all_findings = {finding for request in record.requests for finding in request.findings}
+
+        self.witnesses = [witness_owner(witness) for witness in record.witnesses]
         self.deliveries = [(delivery, *describe_delivery(delivery)) for delivery in record.deliveries]
         self.events = record.timeline[-MAX_EVENTS:]
-        self._found: set[SharedFinding] = {
-            finding for request in record.requests for finding in request.findings
-        }
 
     @property
     def warned(self) -> list[str]:
@@ -79,42 +79,58 @@ class ReleaseView:
 
     def accepted_warnings(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
         """Return the warnings with the given codes that an approver signed, most severe first."""
-        signed = {shared.finding for shared in self._found if who in shared.signed_by}
+        signed = {shared.finding for shared in self._all_findings if who in shared.signed_by}
         shown = (finding for finding in signed if finding.is_warning and finding.code in codes)
         return sorted(shown, key=lambda finding: (finding.severity.rank, finding.code, finding.message))
 
     def banners(self) -> Iterator[Banner]:
         """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""
         record = self.record
-        verdict = self.record.verdict
-        if record.late_vetoers:
-            more = "Only a hold or a revocation stops it from verifying."
-            yield Banner(Severity.CRITICAL, verdict_line(record, Viewer())[1], more)
-        elif verdict.break_glass or verdict.state not in _NORMAL_STATES:
-            is_provisional = verdict.break_glass and verdict.state is ReleaseState.APPROVED
-            more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
-            yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
+        if banner := self._verdict_banner():
+            yield banner
+
         for request in interrupted_requests(record):
             symbol = Severity.WAITING if request.action.releases else "stop"
-            yield Banner(symbol, request_line(record, request, Viewer())[1])
-        yield from (Banner(severity, remark) for severity, remark in list_remarks(record))
+            _, message = request_line(record, request, Viewer())
+            yield Banner(symbol, message)
+
+        for severity, remark in list_remarks(record):
+            yield Banner(severity, remark)
         for delivery in record.deliveries_in(DeliveryState.NOT_WITHDRAWN):
             yield Banner(Severity.CRITICAL, f"Users may still get this release from {delivery.target}.")
+
         for request in self.requests:
             if request.is_open and not request.action.releases:
-                yield Banner("stop", request_line(record, request, Viewer())[1])
+                _, message = request_line(record, request, Viewer())
+                yield Banner("stop", message)
             if request.overrides:
                 vetoers = names_text(request.overrides)
                 yield Banner(Severity.WARNING, f"The {request.noun} was requested after a veto by {vetoers}.")
-            yield from (Banner(Severity.WARNING, exception) for exception in exceptions_of(request))
+            for exception in exceptions_of(request):
+                yield Banner(Severity.WARNING, exception)
+
+    def _verdict_banner(self) -> Banner | None:
+        """Return the banner for the status of the release, or None if the status is normal."""
+        verdict = self.record.verdict
+        is_unusual = self.record.late_vetoers or verdict.break_glass or verdict.state not in _NORMAL_STATES
+        if not is_unusual:
+            return None
+
+        _, message = verdict_line(self.record, Viewer())
+        if self.record.late_vetoers:
+            return Banner(Severity.CRITICAL, message, "Only a hold or a revocation stops it from verifying.")
+        if verdict.break_glass and verdict.state is ReleaseState.APPROVED:
+            more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
+            return Banner(self.badge.symbol, message, more)
+        return Banner(self.badge.symbol, message)
 
     def advice(self) -> Iterator[SuggestedCommand]:
         """Yield the commands that people should run next, most urgent first.
 
         While an emergency is open, its steps replace those of the regular request that it escalates.
         """
-        hidden = {request.escalates for request in self.record.open_requests if request.escalates}
-        steps = (step for step in reversed(self.record.next_steps) if step.request not in hidden)
+        escalated = {request.escalates for request in self.record.open_requests if request.escalates}
+        steps = (step for step in reversed(self.record.next_steps) if step.request not in escalated)
         yield from dict.fromkeys(self._suggest(step) for step in steps if step.signers)
 
     def _suggest(self, step: NextStep) -> SuggestedCommand:

@@ -88,18 +88,22 @@ def badge_of(record: ReleaseRecord) -> Badge:
     """Return the status badge of a release."""
     if record.late_vetoers:
         return Badge("stop", "Vetoed, still valid")
-    if record.request(record.main_request).end_reason is EndReason.UNEXPLAINED:
+
+    main_request = record.request(record.main_request)
+    if main_request.end_reason is EndReason.UNEXPLAINED:
         return Badge("ended", "Ended by coordinator")
 
     verdict = record.verdict
-    if verdict.validity is None and record.request(record.main_request).is_interrupted:
+    if verdict.validity is None and main_request.is_interrupted:
         return Badge("ended", "Interrupted")
     for request in interrupted_requests(record):
         if verdict.state is ReleaseState.APPROVED and not request.action.releases:
             return Badge("stop", f"{request.noun.capitalize()} interrupted")
 
     is_alive = verdict.state in (ReleaseState.WAITING, ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED)
-    return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
+    if verdict.break_glass and is_alive:
+        return _BREAK_GLASS
+    return _BADGES[verdict.state]
 
 
 def _badge_of_open_request(request: RequestRecord, record: ReleaseRecord) -> Badge:
@@ -107,8 +111,9 @@ def _badge_of_open_request(request: RequestRecord, record: ReleaseRecord) -> Bad
         return Badge("stop", request.kind.capitalize())
     if request.action is Action.BREAK_GLASS:
         return _BREAK_GLASS
-    is_waiting = record.verdict.state is ReleaseState.WAITING
-    return _BADGES[ReleaseState.WAITING] if is_waiting else badge_of(record)
+    if record.verdict.state is ReleaseState.WAITING:
+        return _BADGES[ReleaseState.WAITING]
+    return badge_of(record)
 
 
 def is_routine(finding: Finding) -> bool:
@@ -124,33 +129,52 @@ def signers_of(request: RequestRecord) -> tuple[str, ...]:
 def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> ReleaseRow:
     """Summarize a release, with the findings and approvals of ``about``, or else of its main request."""
     request = about or record.request(record.main_request)
-    verdict = record.verdict
-    committed = (request for request in record.requests if request.end_reason is EndReason.COMMITTED)
-    released = (request for request in committed if request.action.releases)
-    first = next(released, None)
-    found = [shared.finding for shared in request.findings]
-    warnings = sum(finding.is_warning for finding in found)
+    if about and about.is_open:
+        badge = _badge_of_open_request(about, record)
+    else:
+        badge = badge_of(record)
+
+    first_approved = _find_first_approved(record)
+    if first_approved and first_approved.ended_at:
+        at = first_approved.ended_at
+        took = first_approved.ended_at - first_approved.requested_at
+    else:
+        at = record.requests[0].requested_at
+        took = None
+
+    findings = [shared.finding for shared in request.findings]
+    warning_count = sum(finding.is_warning for finding in findings)
+    worst = min(
+        findings, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
+    )
+
     return ReleaseRow(
         product=record.product,
         version=record.version,
-        badge=_badge_of_open_request(about, record) if about and about.is_open else badge_of(record),
+        badge=badge,
         delivery=delivery_summary(record),
-        worst=min(
-            found, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
-        ),
-        more_warnings=max(warnings - 1, 0),
+        worst=worst,
+        more_warnings=max(warning_count - 1, 0),
         signed=signers_of(request),
         needed=sum(role.threshold for role in request.roles),
         rejected_by=request.ended_by if request.end_reason is EndReason.REJECTED else (),
-        at=first.ended_at if first and first.ended_at else record.requests[0].requested_at,
-        took=first.ended_at - first.requested_at if first and first.ended_at else None,
-        by_break_glass=first is not None and first.action is Action.BREAK_GLASS,
-        is_provisional=verdict.break_glass,
+        at=at,
+        took=took,
+        by_break_glass=first_approved is not None and first_approved.action is Action.BREAK_GLASS,
+        is_provisional=record.verdict.break_glass,
         is_stopped=record.is_stopped,
-        has_ended=verdict.state is not ReleaseState.WAITING,
-        is_warned=warnings > 0,
+        has_ended=record.verdict.state is not ReleaseState.WAITING,
+        is_warned=warning_count > 0,
         has_exception=bool(request.waivers or request.lifted_entries),
     )
+
+
+def _find_first_approved(record: ReleaseRecord) -> RequestRecord | None:
+    """Return the first approved request that releases the version."""
+    for request in record.requests:
+        if request.end_reason is EndReason.COMMITTED and request.action.releases:
+            return request
+    return None
 
 
 def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
@@ -158,9 +182,9 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
 
     An emergency and the regular request that it escalates share one row.
     """
-    hidden = {request.escalates for request in record.open_requests}
+    escalated = {request.escalates for request in record.open_requests}
     most_urgent = {step.request: step for step in record.next_steps if not step.is_optional}
-    return [_waiting_row(record, step) for digest, step in most_urgent.items() if digest not in hidden]
+    return [_waiting_row(record, step) for digest, step in most_urgent.items() if digest not in escalated]
 
 
 def _waiting_row(record: ReleaseRecord, step: NextStep) -> WaitingRow:
@@ -177,8 +201,10 @@ def _waiting_row(record: ReleaseRecord, step: NextStep) -> WaitingRow:
     needs_approvals = step.action is PendingAction.DECIDE
     if needs_approvals:
         task = "to ratify it" if request.ratifies else ""
+    elif step.action in _TASKS:
+        task = _TASKS[step.action]
     else:
-        task = _TASKS.get(step.action) or f"to {purpose_text(step, record)}"
+        task = f"to {purpose_text(step, record)}"
     return WaitingRow(
         release=release,
         awaits=step.signers,
@@ -215,13 +241,16 @@ class Totals(Frozen):
 def add_up(rows: Sequence[ReleaseRow]) -> Totals:
     """Compute the statistics for a list of releases."""
     released = [row for row in rows if row.took is not None]
-    regular = [row.took.total_seconds() for row in rows if row.took is not None and not row.by_break_glass]
+    regular_seconds = [
+        row.took.total_seconds() for row in rows if row.took is not None and not row.by_break_glass
+    ]
+
     return Totals(
         ended=sum(row.has_ended for row in rows),
         released=len(released),
         warned=sum(row.is_warned for row in released),
-        break_glass=len(released) - len(regular),
+        break_glass=len(released) - len(regular_seconds),
         unratified=sum(row.is_provisional for row in released),
         stopped=sum(row.is_stopped for row in released),
-        median=timedelta(seconds=median(regular)) if regular else None,
+        median=timedelta(seconds=median(regular_seconds)) if regular_seconds else None,
     )

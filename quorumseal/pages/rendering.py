@@ -56,6 +56,7 @@ def environment() -> Environment:
         lstrip_blocks=True,
         finalize=_make_visible,
     )
+
     jinja.filters.update(
         counted=count_text,
         day=_day,
@@ -78,20 +79,29 @@ def _make_visible(value: object) -> object:
 def _lines(text: str) -> list[Markup]:
     """Split text into a limited number of escaped lines. The last line says how much text was omitted."""
     *first, last = text[:MAX_TEXT_CHARS].split("\n", _MAX_LINES - 1)
-    rest = visible(last.replace("\n", " ") + text[MAX_TEXT_CHARS:], limit=len(last))
-    return [*(escape(visible(line, limit=len(line))) for line in first), escape(rest)]
+    lines = [visible(line, limit=len(line)) for line in first]
+
+    rest = last.replace("\n", " ") + text[MAX_TEXT_CHARS:]
+    lines.append(visible(rest, limit=len(last)))
+    return [escape(line) for line in lines]
 
 
 def _day(at: datetime, now: datetime) -> str:
-    return f"{at.day} {at:%b}" + ("" if at.year == now.year else f" {at.year}")
+    day = f"{at.day} {at:%b}"
+    return day if at.year == now.year else f"{day} {at.year}"
 
 
 def span_text(span: timedelta) -> str:
     """Format a duration, rounded down, as ``19 min``, ``3 h 05``, ``1 day 11 h``, or ``5 days``."""
-    hours, minutes = divmod(max(span, timedelta()) // timedelta(minutes=1), 60)
-    days, hours = divmod(hours, 24)
+    total_minutes = max(span, timedelta()) // timedelta(minutes=1)
+    total_hours, minutes = divmod(total_minutes, 60)
+    days, hours = divmod(total_hours, 24)
+
     if days:
-        return count_text(days, "day") + (f" {hours} h" if hours and days < 3 else "")
+        text = count_text(days, "day")
+        if hours and days < 3:
+            text += f" {hours} h"
+        return text
     if hours:
         return f"{hours} h {minutes:02}" if minutes else f"{hours} h"
     return f"{minutes} min" if minutes else "under 1 min"
