@@ -42,11 +42,12 @@ def make_app(context: ServiceContext, settings: DashboardSettings) -> ASGIApp:
         page_pool.close()
         phone_pool.close()
 
-    writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
     app = Starlette(
         routes=routes, lifespan=lifespan, exception_handlers={404: lambda *_: error_page(context, NOT_FOUND)}
     )
     app.router.redirect_slashes = False  # Behind a TLS proxy, this would redirect from HTTPS to HTTP.
+
+    writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
     return SecurityMiddleware(app, settings.hosts, writable)
 
 
@@ -74,27 +75,28 @@ _INTERNAL_ERROR_PAGE: Final = (
 def page_routes(context: ServiceContext, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
     """Return the routes for the dashboard's pages and static files."""
 
-    def make(handler: Callable[[PageHandlers], Response], params: dict[str, str]) -> Response:
+    def respond(handler: Callable[[PageHandlers], Response], params: dict[str, str]) -> Response:
         with context.log() as (state, history):
-            return handler(
-                PageHandlers(settings, LogSnapshot(context, state, history, at=context.now()), params)
-            )
+            snapshot = LogSnapshot(context, state, history, at=context.now())
+            return handler(PageHandlers(settings, snapshot, params))
 
     async def show(handler: Callable[[PageHandlers], Response], request: Request) -> Response:
         try:
-            return await threads.run(partial(make, handler, {**request.query_params, **request.path_params}))
+            params = {**request.query_params, **request.path_params}
+            return await threads.run(partial(respond, handler, params))
         except Exception as error:
             code = error.code if isinstance(error, QuorumsealError) else ""
             if code not in _ERROR_PAGES:
                 logging.getLogger("dashboard").exception("Failed to render a dashboard page")
             return error_page(context, code)
 
-    files = (
-        Route(f"/static/{name}", partial(_send, (STATIC / name).read_bytes(), kind))
-        for name, kind in _FILES.items()
-    )
-    pages = (Route(path, partial(show, handler)) for path, handler in _HANDLERS.items())
-    return [Route("/", _redirect_to_releases), *files, *pages]
+    routes = [Route("/", _redirect_to_releases)]
+    for name, media_type in _FILES.items():
+        content = (STATIC / name).read_bytes()
+        routes.append(Route(f"/static/{name}", partial(_send, content, media_type)))
+    for path, handler in _HANDLERS.items():
+        routes.append(Route(path, partial(show, handler)))
+    return routes
 
 
 def error_page(context: ServiceContext, code: str) -> Response:
@@ -165,20 +167,24 @@ class SecurityMiddleware:
             await send(message)
 
         response: ASGIApp = self._app
-        if _host(Headers(scope=scope).get("host", "")) not in self._hosts:
+        host = _host(Headers(scope=scope).get("host", ""))
+        if host not in self._hosts:
             advice = "Unknown host name. Ask the operator for the dashboard's URL.\n"
             response = PlainTextResponse(advice, 421)
         elif ".." in scope["path"].split("/"):  # A proxy may have authorized only the normalized path.
             response = PlainTextResponse("Page not found.\n", 404)
-        elif scope["method"] not in METHODS and not any(
-            pattern.fullmatch(scope["path"]) for pattern in self._writable
-        ):
+        elif scope["method"] not in METHODS and not self._is_writable(scope["path"]):
             allowed = {"Allow": ", ".join(METHODS)}
             response = PlainTextResponse("The dashboard is read-only.\n", 405, headers=allowed)
+
         await response(scope, receive, send_with_headers)
+
+    def _is_writable(self, path: str) -> bool:
+        return any(pattern.fullmatch(path) for pattern in self._writable)
 
 
 def _host(header: str) -> str:
     """Return the name in a Host header, without its port."""
     name, colon, port = header.rpartition(":")
-    return (name if colon and port.isdecimal() else header).strip("[]").lower()
+    host = name if colon and port.isdecimal() else header
+    return host.strip("[]").lower()

@@ -34,10 +34,12 @@ class DashboardScope(AuditScope):
         self.at = snapshot.at
         self.period = days.period
         self.shows_excerpts = shows_excerpts
+
         self._context = snapshot.context
         self._ceremonies: dict[str, CeremonyState] = {}
         self._index: dict[str, list[StoredEntry]] = defaultdict(list)
         self._references: list[AttachmentReference] = []
+
         # An emergency is an exception on the day it ends, even if only a timeout or a new policy ends it.
         emergencies = index_keys.BREAK_GLASS_REQUESTS, Days(days.start - MAX_OPEN_TIME, days.end)
         searches = (index_keys.STATEMENTS, days), (index_keys.COMMITS, days), emergencies
@@ -46,23 +48,27 @@ class DashboardScope(AuditScope):
         self.is_complete = has_all_requests and has_all_vetoes
 
         names += vetoed
-        names += ((request.product, request.version) for request in self._with_revoked_files())
+        names += [(request.product, request.version) for request in self._with_revoked_files()]
         versions = {(product, version.lower()) for product, version in names}
-        request_labels = (index_keys.requests_in_any_case(*version) for version in versions)
-        requests = (stored for label in request_labels for stored in self.store.find(label))
-        labels = (index_keys.ceremony(stored.entry.ceremony or "") for stored in requests)
-        entries = [stored for label in labels for stored in self.store.find(label) if stored.entry.ceremony]
-        for product, version in versions:
-            vetoes = list_vetoes(self.store, product, version)
-            entries += [veto.stored for veto in vetoes if veto.stored.entry.type is EntryType.NOTE]
+        entries = [*self._entries_about(versions), *self.store.find(index_keys.BLOCKS)]
 
-        for stored in sorted(
-            [*entries, *self.store.find(index_keys.BLOCKS)], key=lambda stored: stored.position
-        ):
+        for stored in sorted(entries, key=lambda stored: stored.position):
             if stored.entry.type is EntryType.COMMIT:
                 self._index[index_keys.COMMITS].append(stored)
             elif stored.entry.type is not EntryType.ABORT:
                 self._add_statement(stored)
+
+    def _entries_about(self, versions: Collection[tuple[str, str]]) -> list[StoredEntry]:
+        """Return the entries of all ceremonies for these versions, and the notes that veto them."""
+        entries: list[StoredEntry] = []
+        for product, version in versions:
+            for request in self.store.find(index_keys.requests_in_any_case(product, version)):
+                label = index_keys.ceremony(request.entry.ceremony or "")
+                entries += [stored for stored in self.store.find(label) if stored.entry.ceremony]
+
+            vetoes = list_vetoes(self.store, product, version)
+            entries += [veto.stored for veto in vetoes if veto.stored.entry.type is EntryType.NOTE]
+        return entries
 
     def _with_revoked_files(self) -> Iterator[Request]:
         """Yield the releases that contain a file that was revoked in the period, under any version."""

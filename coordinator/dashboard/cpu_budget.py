@@ -40,8 +40,11 @@ class CpuBudget:
         used = self._cpu_clock()
         now = self._wall_clock()
         earned = (now - self._at) * MAX_CPU_SHARE
-        self._credit = min(MAX_BURST_SECONDS, self._credit + earned - (used - self._used))
+        spent = used - self._used
+
+        self._credit = min(MAX_BURST_SECONDS, self._credit + earned - spent)
         self._used = used
         self._at = now
+
         if self._credit < 0:
             self._sleep(-self._credit / MAX_CPU_SHARE)

@@ -42,14 +42,19 @@ class PageHandlers:
     def releases(self) -> Response:
         """Render the list of waiting releases, and of the releases in the selected period."""
         days = self._days()
-        at = self._snapshot.at
         records, is_complete = self._snapshot.releases_in(days)
         rows = [row for row in map(row_of, records) if days.period.has(row.at)]
+        ended = [row for row in rows if row.has_ended]
+        ended.sort(key=lambda row: row.at, reverse=True)
+
+        # The earliest deadline comes first, and rows without a deadline come last.
         waiting = [row for record in self._snapshot.waiting() for row in waiting_rows(record)]
+        waiting.sort(key=lambda row: (row.until is None, row.until or self._snapshot.at))
+
         return self._page(
             "releases",
-            waiting=sorted(waiting, key=lambda row: (row.until is None, row.until or at)),
-            rows=sorted((row for row in rows if row.has_ended), key=lambda row: row.at, reverse=True),
+            waiting=waiting,
+            rows=ended,
             totals=add_up(rows) if is_complete else None,
             **self._navigation(days),
         )
@@ -67,22 +72,28 @@ class PageHandlers:
         days = self._days()
         scope = DashboardScope(self._snapshot, days, shows_excerpts=self._settings.behind_sign_in)
         results = {name: list(run_query(scope)) for name, (_, run_query) in EXCEPTION_QUERIES.items()}
+
         notes = {EXCEPTION_QUERIES[name][0].heading: exceptions_in(rows) for name, rows in results.items()}
         exceptions = [row for rows in notes.values() for row in rows]
-        named = {str(row.cells["release"]) for row in exceptions if "release" in row.cells}
-        severities = [row.severity for row in exceptions]
-        worst = min(severities, key=lambda severity: severity.rank, default=Severity.FACT)
-        count = count_text(len(severities), "exception") if severities else "no exceptions"
-        message = f"The coordinator reports {count}"
-        too_many = (Severity.UNKNOWN, "This period has too many releases to show")
-        gap = "Only the newest releases were checked. Select a shorter period."
+        releases = {str(row.cells["release"]) for row in exceptions if "release" in row.cells}
+
+        if scope.is_complete:
+            severities = [row.severity for row in exceptions]
+            worst = min(severities, key=lambda severity: severity.rank, default=Severity.FACT)
+            count = count_text(len(exceptions), "exception") if exceptions else "no exceptions"
+            verdict = (worst, f"The coordinator reports {count}")
+            gaps = []
+        else:
+            verdict = (Severity.UNKNOWN, "This period has too many releases to show")
+            gaps = ["Only the newest releases were checked. Select a shorter period."]
+
         return self._page(
             "audit",
-            verdict=(worst, message) if scope.is_complete else too_many,
+            verdict=verdict,
             notes=notes,
             changes=[row for row in results["policies"] if not row.is_exception],
-            linked={name: row_of(scope.record(*name.split("@", 1))) for name in named},
-            gaps=[] if scope.is_complete else [gap],
+            linked={release: row_of(scope.record(*release.split("@", 1))) for release in releases},
+            gaps=gaps,
             code=format_log_verification_code(self._snapshot.state),
             **self._navigation(days),
         )
@@ -90,10 +101,13 @@ class PageHandlers:
     def _record(self) -> ReleaseRecord:
         product = self._params["product"]
         version = self._params["version"]
-        if (product + version).isprintable():
-            for record in self._snapshot.records([(product, version)]):
-                return record
-        raise QuorumsealError(NOT_FOUND)
+        if not (product + version).isprintable():
+            raise QuorumsealError(NOT_FOUND)
+
+        record = next(self._snapshot.records([(product, version)]), None)
+        if record is None:
+            raise QuorumsealError(NOT_FOUND)
+        return record
 
     def _days(self) -> Days:
         """Return the selected period. If one bound is missing, the log's start or today takes its place."""
@@ -101,6 +115,7 @@ class PageHandlers:
         until = self._params.get("until")
         if not (since or until):
             return self._snapshot.newest_month()
+
         first = self._snapshot.first_time()
         today = self._snapshot.at
         return Days.read(since or f"{first:%Y-%m-%d}", until or f"{today:%Y-%m-%d}")
@@ -117,16 +132,16 @@ class PageHandlers:
 
     def _page(self, template: str, **values: object) -> Response:
         state = self._snapshot.state
+        overdue = [publisher for publisher in state.lagging_publishers if publisher.due <= self._snapshot.at]
         frame = PageLayout(
             organization=state.root.organization,
             is_demo=is_demo(state.policy),
             at=self._snapshot.at,
             size=state.size,
             shows_quotes=self._settings.behind_sign_in,
-            critical_findings=tuple(
-                unconfirmed_texts(late) for late in state.lagging_publishers if late.due <= self._snapshot.at
-            ),
+            critical_findings=tuple(unconfirmed_texts(publisher) for publisher in overdue),
         )
+
         page = render(template, frame, **values)
         require(len(page) <= MAX_PAGE_BYTES, TOO_LARGE)
         return HTMLResponse(page)

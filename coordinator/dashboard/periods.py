@@ -30,7 +30,9 @@ class Days(Frozen, kw_only=False):
         """Return the days that two quarters, months, or days span. Other texts lead to a "not found" page."""
         require("T" not in since + until, NOT_FOUND)
         try:
-            return cls(min(read_start(since), read_start(until)), max(read_end(since), read_end(until)))
+            start = min(read_start(since), read_start(until))
+            end = max(read_end(since), read_end(until))
+            return cls(start, end)
         except ArgumentTypeError:
             raise QuorumsealError(NOT_FOUND) from None
 
@@ -41,7 +43,8 @@ class Days(Frozen, kw_only=False):
     @property
     def quarter(self) -> "Days":
         """The quarter in which these days start."""
-        start = add_months(self.start, -((self.start.month - 1) % _QUARTER_MONTHS))
+        months_into_quarter = (self.start.month - 1) % _QUARTER_MONTHS
+        start = add_months(self.start, -months_into_quarter)
         return Days(start, add_months(start, _QUARTER_MONTHS))
 
     @property

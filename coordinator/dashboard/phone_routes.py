@@ -99,37 +99,34 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         body: The token from the approver's link, as a ``LinkToken``.
     """
     token = _read_json(body, LinkToken).token
-    require(hmac.compare_digest(token.encode(), link_token(context, request, name).encode()), NO_REQUEST)
+    expected_token = link_token(context, request, name)
+    require(hmac.compare_digest(token.encode(), expected_token.encode()), NO_REQUEST)
+
     with context.log() as (state, history):
         ceremony = _find_ceremony(request, state, history)
-        signers = ceremony.ceremony.policy.signers
-        held = (key for signer in signers if signer.name == name for key in signer.keys)
-        keys = (key for key in held if key in state.policy.keys)
-        require(any(_is_passkey_for(page, key, state) for key in keys), NO_REQUEST)
+        require(_still_has_passkey(name, page, ceremony, state), NO_REQUEST)
+
         ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
         records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=context.now())
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony.request.policy).signed
-        status = "open" if record.is_open else _final_status_of(ceremony, context, state, history)
-        digests = set(digests_to_read([ceremony], history) if record.is_open else _objections(ceremony))
-    linked = (other for other in state.open_ceremonies.values() if escalates(other.request, ceremony.request))
-    emergency = next(linked, None)
+        if record.is_open:
+            status = "open"
+            digests = set(digests_to_read([ceremony], history))
+        else:
+            status = _final_status_of(ceremony, context, state, history)
+            digests = _objections(ceremony)
+
+    emergency = _find_open_emergency(ceremony, state)
     if emergency and isinstance(emergency.notes, RequestNotes) and emergency.notes.reason:
         digests.add(emergency.notes.reason)
     attachments = context.attachments(digests)
-    # The page itself explains how a decision affects the other half of an escalation.
-    pair = ((ceremony.request.notes or {}).get("escalates"), emergency and emergency.request.digest)
-    others = (other for digest, other in state.open_ceremonies.items() if digest not in pair)
-    decisions = (
-        read_body(logged.entry, Envelope).to_json()
-        for logged, decision in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False)
-        if not (isinstance(decision.decision, Approval) and decision.key.id in state.blocked)
-    )
+
     return {
         "root": encode_base64(signed.roots[-1].payload),
         "policy": encode_base64(signed.policy.payload),
         "request": read_body(ceremony.chain[0].entry, Envelope).to_json(),
-        "decisions": [*decisions],
+        "decisions": _decision_envelopes(ceremony, state),
         "emergency": read_body(emergency.chain[0].entry, Envelope).to_json() if emergency else None,
         "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
         "state": status,
@@ -137,10 +134,35 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         "ratifies": record.ratifies,
         "vetoed_by": list(record.vetoed_by),
         "missing": record.missing,
-        "pending_approvers": [*record.pending_approvers],
+        "pending_approvers": list(record.pending_approvers),
         "has_threshold_key": is_for_threshold_key(ceremony.ceremony),
-        "has_twin": any(_is_twin(other, ceremony, name) for other in others),
+        "has_twin": _has_twin(ceremony, emergency, name, state),
     }
+
+
+def _still_has_passkey(name: str, page: str, ceremony: CeremonyState, state: LogState) -> bool:
+    """Return whether a signer has a usable passkey that both the request's policy and the active one list."""
+    signers = ceremony.ceremony.policy.signers
+    keys = (key for signer in signers if signer.name == name for key in signer.keys)
+    return any(key in state.policy.keys and _is_passkey_for(page, key, state) for key in keys)
+
+
+def _find_open_emergency(ceremony: CeremonyState, state: LogState) -> CeremonyState | None:
+    """Return the open request that escalates this one."""
+    for other in state.open_ceremonies.values():
+        if escalates(other.request, ceremony.request):
+            return other
+    return None
+
+
+def _decision_envelopes(ceremony: CeremonyState, state: LogState) -> list[JsonValue]:
+    """Return the signed decisions on a request, except for approvals by blocked keys."""
+    envelopes: list[JsonValue] = []
+    for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):
+        if isinstance(signed.decision, Approval) and signed.key.id in state.blocked:
+            continue
+        envelopes.append(read_body(logged.entry, Envelope).to_json())
+    return envelopes
 
 
 def _objections(ceremony: CeremonyState) -> set[str]:
@@ -150,19 +172,34 @@ def _objections(ceremony: CeremonyState) -> set[str]:
     return {note.reason for note in notes if isinstance(note, DecisionNotes) and note.reason}
 
 
+def _has_twin(ceremony: CeremonyState, emergency: CeremonyState | None, name: str, state: LogState) -> bool:
+    # The page itself explains how a decision affects the other half of an escalation.
+    notes = ceremony.request.notes or {}
+    linked = [notes.get("escalates")]
+    if emergency:
+        linked.append(emergency.request.digest)
+
+    others = (other for digest, other in state.open_ceremonies.items() if digest not in linked)
+    return any(_is_twin(other, ceremony, name) for other in others)
+
+
 def _is_twin(other: CeremonyState, ceremony: CeremonyState, name: str) -> bool:
     """Return whether another request could have the same effect, and the signer has not rejected it.
 
     A requester can open two such requests, and hope that the signer takes the second notification for a
     duplicate. The page therefore never lets a signer believe that one rejection has settled the matter.
     """
-    decisions = (signed.decision for signed in other.decisions)
-    return (
-        other.request.digest != ceremony.request.digest
-        and other.release.lower() == ceremony.release.lower()
+    has_same_effect = (
+        other.release.lower() == ceremony.release.lower()
         and other.request.action.releases == ceremony.request.action.releases
-        and not any(isinstance(decision, Rejection) and decision.signer == name for decision in decisions)
     )
+    if other.request.digest == ceremony.request.digest or not has_same_effect:
+        return False
+
+    rejecters = {
+        signed.decision.signer for signed in other.decisions if isinstance(signed.decision, Rejection)
+    }
+    return name not in rejecters
 
 
 def take_decision(context: ServiceContext, page: str, body: bytes) -> Answer:
@@ -172,15 +209,19 @@ def take_decision(context: ServiceContext, page: str, body: bytes) -> Answer:
     is already in the log is not passed to the log writer again, because anyone can copy a decision from a
     public bundle.
     """
-    sent = _read_json(body, SignedSubmission)
-    envelope = sent.envelope
+    submission = _read_json(body, SignedSubmission)
+    envelope = submission.envelope
     with context.log() as (state, history):
-        signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+        require(len(envelope.signatures) == 1, NO_REQUEST)
+        signers = state.policy.signers_of(envelope)
         require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NO_REQUEST)
-        ceremony = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
+
+        request = find_decided_request(envelope.payload) or ""
+        ceremony = _find_ceremony(request, state, history)
+
     if not ceremony.has_decision(digest_of(envelope.payload)):
         require(ceremony.ending is None, "ceremony.ended", release=ceremony.release)
-        context.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
+        context.submit(envelope, [Attachment(data=attachment) for attachment in submission.attachments])
     return {}
 
 
@@ -196,11 +237,13 @@ def take_enrollment(context: ServiceContext, body: bytes) -> Answer:
     envelope = _read_json(body, SignedSubmission).envelope
     enrollment = open_enrollment(envelope)
     require(enrollment.agent_key is None, "enrollment.keys")
+
     try:
         context.check_invitation(enrollment.voucher.id)  # Uninvited callers must not reach the log writer.
     except QuorumsealError as error:
         if error.code != "invitation.used":  # The same passkey may be retrying after a lost response.
             raise
+
     context.enroll(envelope)
     return {}
 
@@ -212,7 +255,8 @@ def _read_json(body: bytes, kind: type[_Body]) -> _Body:
     Without a limit on the number of values, a few requests per second would use up the CPU and keep vetoes
     from arriving.
     """
-    require(sum(map(body.count, (b",", b"[", b"{"))) <= MAX_BODY_VALUES, TOO_LARGE)
+    estimated_values = body.count(b",") + body.count(b"[") + body.count(b"{")
+    require(estimated_values <= MAX_BODY_VALUES, TOO_LARGE)
     return read_object(body, kind)
 
 
@@ -232,9 +276,9 @@ def _final_status_of(
         return "ended"
     if not ceremony.request.action.releases:
         return "stopping"
-    return _STATUS_BY_VALIDITY.get(
-        validity_of(ceremony, state, history, at=context.now()).condition, "stopped"
-    )
+
+    validity = validity_of(ceremony, state, history, at=context.now())
+    return _STATUS_BY_VALIDITY.get(validity.condition, "stopped")
 
 
 MAX_BODY_BYTES: Final = 1 << 20
@@ -247,8 +291,10 @@ _Handler: TypeAlias = Callable[[Mapping[str, str], bytes], Answer]
 
 def routes(context: ServiceContext, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
     """Return the routes under ``/phone/``, or an empty list if no approval page is configured."""
-    if not (page := settings.approval_page):
+    page = settings.approval_page
+    if not page:
         return []
+
     endpoints: dict[tuple[str, str], _Handler] = {
         ("POST", "requests/{digest}/{name}"): lambda path, body: read_request(
             context, page, f"sha256:{path['digest']}", path["name"], body
@@ -257,6 +303,7 @@ def routes(context: ServiceContext, settings: DashboardSettings, threads: Render
         ("GET", "invitations/{key}"): lambda path, _: check_invitation(context, f"sha256:{path['key']}"),
         ("POST", "enrollments"): lambda _, body: take_enrollment(context, body),
     }
+
     cors = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
     route = partial(Route, middleware=[cors])
     return [
@@ -272,9 +319,11 @@ def _make_endpoint(
         try:
             # Without this check, a malicious site could reach an internal coordinator via a victim's browser.
             require(request.headers.get("origin") == page, "phone.other_page")
+
             # Read the body before taking a thread. Otherwise, slow uploads could occupy all the threads.
             body = await _read_body(request)
-            return JSONResponse(await threads.run(partial(handler, request.path_params, body)))
+            result = await threads.run(partial(handler, request.path_params, body))
+            return JSONResponse(result)
         except QuorumsealError as error:
             is_transient = error.code.startswith(_TRANSIENT_CODE_PREFIXES)
             status = HTTPStatus.SERVICE_UNAVAILABLE if is_transient else HTTPStatus.BAD_REQUEST

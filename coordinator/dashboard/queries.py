@@ -68,11 +68,12 @@ class LogSnapshot:
 
     def find_names(self, searches: Iterable[tuple[str, Days]], max_entries: int) -> tuple[list[_Name], bool]:
         """Return the newest releases that have an index key in a period, and whether that is all."""
-        found = [self._within(label, days, max_entries + 1) for label, days in searches]
-        logged = sorted(chain(*found), key=lambda stored: -stored.position)
-        requests = dict.fromkeys(stored.entry.ceremony or "" for stored in logged)
-        names = [*dict.fromkeys(map(self._name_of, requests))]
-        is_complete = len(names) <= MAX_RELEASES and max(map(len, found)) <= max_entries
+        results = [self._within(label, days, max_entries + 1) for label, days in searches]
+        newest_first = sorted(chain(*results), key=lambda stored: -stored.position)
+        requests = dict.fromkeys(stored.entry.ceremony or "" for stored in newest_first)
+        names = list(dict.fromkeys(self._name_of(request) for request in requests))
+
+        is_complete = len(names) <= MAX_RELEASES and max(map(len, results)) <= max_entries
         return names[:MAX_RELEASES], is_complete
 
     def find_vetoed(self, days: Days, max_entries: int) -> tuple[list[_Name], bool]:
@@ -89,9 +90,10 @@ class LogSnapshot:
 
     def _within(self, label: str, days: Days, limit: int) -> list[StoredEntry]:
         """Return a period's newest entries under an index key."""
-        start, end = (self._find_position(label, at) for at in (days.start, days.end))
-        found = self.history.find(label, newest=min(limit, end - start), before=end)
-        return [stored for stored in found if stored.position >= start]
+        start = self._find_position(label, days.start)
+        end = self._find_position(label, days.end)
+        entries = self.history.find(label, newest=min(limit, end - start), before=end)
+        return [stored for stored in entries if stored.position >= start]
 
     def _find_position(self, label: str, at: datetime) -> int:
         """Return the position of the first entry under an index key that is not older than ``at``.

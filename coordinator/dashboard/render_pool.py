@@ -31,10 +31,12 @@ class RenderPool:
         """Run a function in a thread. Raise a ``BUSY`` error if the queue is full or the call times out."""
         if self._busy > MAX_WAITING_PAGES:
             raise QuorumsealError(BUSY)
+
         self._busy += 1
         queued = self._pool.submit(self._run_within_budget, work)
         done = asyncio.wrap_future(queued)
         done.add_done_callback(self._finish)
+
         await asyncio.wait([done], timeout=MAX_PAGE_SECONDS)
         if not done.done():
             queued.cancel()  # If the call has not started, do not spend the budget on it.

@@ -38,20 +38,25 @@ class BrowserConnection(H11Protocol):
         """Start the request timeout. If there are too many connections, close the one idle the longest."""
         super().connection_made(transport)
         if len(self.connections) >= MAX_CONNECTIONS:
-            waiting = [
-                (connection.timeout_keep_alive_task.when(), connection)
-                for connection in self.connections
-                if isinstance(connection, H11Protocol)
-                and connection.timeout_keep_alive_task
-                and not connection.transport.is_closing()
-            ]
-            if waiting:
-                oldest = min(waiting, key=itemgetter(0))[1]
-                self.connections.discard(oldest)  # Otherwise, it would still count toward uvicorn's limit.
-                oldest.transport.abort()
+            self._close_longest_idle()
+
         self.timeout_keep_alive_task = self.loop.call_later(
             self.timeout_keep_alive, self.timeout_keep_alive_handler
         )
+
+    def _close_longest_idle(self) -> None:
+        waiting = []
+        for connection in self.connections:
+            if not isinstance(connection, H11Protocol):
+                continue
+            timeout = connection.timeout_keep_alive_task
+            if timeout and not connection.transport.is_closing():
+                waiting.append((timeout.when(), connection))
+
+        if waiting:
+            _, oldest = min(waiting, key=itemgetter(0))
+            self.connections.discard(oldest)  # Otherwise, it would still count toward uvicorn's limit.
+            oldest.transport.abort()
 
     def pause_writing(self) -> None:
         """Start a timeout for the client to read the response, because uvicorn would wait indefinitely."""
@@ -94,22 +99,22 @@ class DashboardServer:
         self._path = Path(listen) if listen.startswith("/") else None
         self._listen = listen
         self._socket = _bind(listen)
-        self._server = _BudgetedServer(
-            Config(
-                app,
-                http=BrowserConnection,
-                ws="none",
-                lifespan="on",
-                log_config=None,
-                access_log=False,
-                proxy_headers=False,
-                server_header=False,
-                limit_concurrency=2 * MAX_CONNECTIONS,  # This also counts the tasks of closed connections.
-                timeout_keep_alive=MAX_REQUEST_SECONDS,
-                timeout_graceful_shutdown=_DRAIN_SECONDS,
-                h11_max_incomplete_event_size=_MAX_HEAD_BYTES,
-            )
+
+        config = Config(
+            app,
+            http=BrowserConnection,
+            ws="none",
+            lifespan="on",
+            log_config=None,
+            access_log=False,
+            proxy_headers=False,
+            server_header=False,
+            limit_concurrency=2 * MAX_CONNECTIONS,  # This also counts the tasks of closed connections.
+            timeout_keep_alive=MAX_REQUEST_SECONDS,
+            timeout_graceful_shutdown=_DRAIN_SECONDS,
+            h11_max_incomplete_event_size=_MAX_HEAD_BYTES,
         )
+        self._server = _BudgetedServer(config)
         self._thread = threading.Thread(
             target=self._server.run, args=([self._socket],), name="dashboard", daemon=True
         )
@@ -122,7 +127,10 @@ class DashboardServer:
     @property
     def url(self) -> str:
         """The server's own URL, or the path of its Unix socket."""
-        return self._listen if self._path else f"http://{self._listen.rpartition(':')[0]}:{self.port}/"
+        if self._path:
+            return self._listen
+        host, _, _ = self._listen.rpartition(":")
+        return f"http://{host}:{self.port}/"
 
     def start(self) -> None:
         """Start the server's thread, and wait for a limited time until it accepts connections."""
@@ -139,13 +147,13 @@ class DashboardServer:
         if self._thread.ident is not None:
             self._server.should_exit = True
             self._thread.join()
+
         self._socket.close()
         if self._path is not None:
             self._path.unlink(missing_ok=True)
 
 
 def _bind(listen: str) -> socket.socket:
-    host, _, port = listen.rpartition(":")
     bound: socket.socket | None = None
     try:
         if listen.startswith("/"):
@@ -154,12 +162,15 @@ def _bind(listen: str) -> socket.socket:
             bound.bind(listen)
             Path(listen).chmod(0o660)
             return bound
-        family, kind, protocol, _, where = socket.getaddrinfo(
+
+        host, _, port = listen.rpartition(":")
+        candidates = socket.getaddrinfo(
             host.strip("[]"), int(port), type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-        )[0]
+        )
+        family, kind, protocol, _, address = candidates[0]
         bound = socket.socket(family, kind, protocol)
         bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        bound.bind(where)
+        bound.bind(address)
     except OSError as error:
         if bound is not None:
             bound.close()

@@ -14,8 +14,10 @@ from coordinator.services.context import ServiceContext
 
 def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Serve the dashboard until ``stop`` is set. Return immediately if there is no ``[dashboard]`` table."""
-    if (settings := read_dashboard_settings(context.settings_file)) is None:
+    settings = read_dashboard_settings(context.settings_file)
+    if settings is None:
         return
+
     from coordinator.dashboard.app import make_app
     from coordinator.dashboard.server import DashboardServer
 

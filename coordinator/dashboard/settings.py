@@ -36,8 +36,8 @@ class DashboardSettings(Frozen):
     @property
     def hosts(self) -> frozenset[str]:
         """The host names that the dashboard accepts in a request's ``Host`` header."""
-        own = _host_in(_ORIGIN, self.url) or _host_in(_LISTEN, self.listen)
-        return frozenset({"localhost", "127.0.0.1", "::1", own}) - {""}
+        configured = _host_in(_ORIGIN, self.url) or _host_in(_LISTEN, self.listen)
+        return frozenset({"localhost", "127.0.0.1", "::1", configured}) - {""}
 
 
 def read_dashboard_settings(file: Path) -> DashboardSettings | None:
@@ -47,11 +47,13 @@ def read_dashboard_settings(file: Path) -> DashboardSettings | None:
     """
     if "dashboard" not in read_all_settings(file):  # Even an empty table enables the dashboard.
         return None
+
     with reading_settings(file, "dashboard") as fields:
         fields.require_known("url", "approval_page", "behind_sign_in", "listen")
         url = _origin(fields, "url")
         approval_page = _origin(fields, "approval_page")
         behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
+
         if not url and (approval_page or behind_sign_in):
             raise fields.invalid_field("url", "the URL of the proxy in front of the dashboard")
         if approval_page and _host_in(_ORIGIN, approval_page) == _host_in(_ORIGIN, url):
@@ -62,6 +64,7 @@ def read_dashboard_settings(file: Path) -> DashboardSettings | None:
                 "Serve the approval page from a separate host that the coordinator's operator cannot modify, "
                 "and update the setting.",
             )
+
         listen = _listen(fields, has_proxy=bool(url)) if "listen" in fields else DEFAULT_LISTEN
         return DashboardSettings(
             listen=listen, url=url, behind_sign_in=behind_sign_in, approval_page=approval_page
@@ -71,24 +74,31 @@ def read_dashboard_settings(file: Path) -> DashboardSettings | None:
 def _origin(fields: FieldReader, name: str) -> str:
     if name not in fields:
         return ""
+
     text = fields.text(name).lower().removesuffix("/")
-    if not (host := _host_in(_ORIGIN, text)) or not (text.startswith("https:") or _is_local(host)):
+    host = _host_in(_ORIGIN, text)
+    is_secure = text.startswith("https:") or _is_local(host)
+    if not host or not is_secure:
         raise fields.invalid_field(name, "https://HOST, without a path")
     return text
 
 
 def _listen(fields: FieldReader, *, has_proxy: bool) -> str:
-    if (text := fields.text("listen")).startswith("/"):
+    text = fields.text("listen")
+    if text.startswith("/"):
         return text
-    if not (found := _LISTEN.fullmatch(text.lower())) or int(found["port"]) > 0xFFFF:
+
+    address = _LISTEN.fullmatch(text.lower())
+    if not address or int(address["port"]) > 0xFFFF:
         raise fields.invalid_field("listen", "HOST:PORT, or the path of a Unix socket")
-    if not has_proxy and not _is_local(found["host"].strip("[]")):
+    if not has_proxy and not _is_local(address["host"].strip("[]")):
         raise fields.invalid_field("listen", "127.0.0.1:PORT, unless url names a proxy that requires sign-in")
     return text.lower()
 
 
 def _host_in(pattern: re.Pattern[str], text: str) -> str:
-    return found["host"].strip("[]") if (found := pattern.fullmatch(text)) else ""
+    match = pattern.fullmatch(text)
+    return match["host"].strip("[]") if match else ""
 
 
 def _is_local(host: str) -> bool:
