@@ -67,11 +67,13 @@ def check_quota(product: str, state: LogState, history: LogHistory, *, at: datet
 
 def check_link(request: Request, state: LogState, history: LogHistory) -> None:
     """Refuse a request with the note ``escalates``, unless it escalates an open regular request."""
+    if not has_link(request):
+        return
+
     regular = find_regular(request, history)
-    is_valid = regular and not regular.ending and not is_called_off(request, history, state.distrusted)
-    require(
-        is_valid or not has_link(request), "request.mismatch", cause="link", release=release_name(request)
-    )
+    is_open = regular is not None and not regular.ending
+    is_valid = is_open and not is_called_off(request, history, state.distrusted)
+    require(is_valid, "request.mismatch", cause="link", release=release_name(request))
 
 
 def check_approver(name: str, ceremony: CeremonyState, state: LogState, history: LogHistory) -> None:
@@ -80,6 +82,7 @@ def check_approver(name: str, ceremony: CeremonyState, state: LogState, history:
     regular = find_regular(ceremony.request, history)
     is_off = is_called_off(ceremony.request, history, state.distrusted)
     require(not is_off, "break_glass.called_off", release=release)
+
     if regular and name in barred_approvers(ceremony, regular):
         require(name in regular.request.requesters, "decision.final", release=release)
         raise QuorumsealError("decision.not_allowed", cause="requester", signer=name, release=release)
@@ -112,38 +115,48 @@ def find_signed_end_of_veto_window(ceremony: Ceremony, state: LogState) -> datet
     """
     if ceremony.request.action is not Action.BREAK_GLASS or not who_could_veto(ceremony, state.blocked):
         return None
-    decisions = ceremony.decisions
-    prefixes = (replace(ceremony, decisions=decisions[:size]) for size in range(len(decisions)))
-    approved = (prefix for prefix in prefixes if count(prefix, ceremony.policy, state.blocked).is_approved)
-    quorum = (signed.decision for signed in next(approved, ceremony).decisions)
-    last = max(decision.signed_at for decision in quorum if isinstance(decision, Approval))
-    return last + require_settings(ceremony.policy).veto_window
+
+    decisions = (signed.decision for signed in _up_to_quorum(ceremony, state).decisions)
+    quorum_time = max(decision.signed_at for decision in decisions if isinstance(decision, Approval))
+    return quorum_time + require_settings(ceremony.policy).veto_window
+
+
+def _up_to_quorum(ceremony: Ceremony, state: LogState) -> Ceremony:
+    """Return a ceremony without the decisions that came after its quorum was complete."""
+    for size in range(len(ceremony.decisions)):
+        prefix = replace(ceremony, decisions=ceremony.decisions[:size])
+        if count(prefix, ceremony.policy, state.blocked).is_approved:
+            return prefix
+    return ceremony
 
 
 def has_expired(ceremony: Ceremony, policy: Policy, *, at: datetime) -> bool:
     """Return whether a break-glass release has run out of time, or lacks a quorum under the active policy."""
-    return ceremony.until is not None and not (at < ceremony.until and count(ceremony, policy).is_approved)
+    if ceremony.until is None:
+        return False
+    return at >= ceremony.until or not count(ceremony, policy).is_approved
 
 
 def find_ratification_time(emergency: CeremonyState, history: LogHistory) -> datetime | None:
     """Return when a break-glass release was ratified by a regular approval of the same version and files."""
     if not emergency.is_committed:
         return None
+
     request = emergency.request
-    after = emergency.chain[-1].position
     for other in ceremonies_of(history, request.product, request.version):
-        is_full = other.is_committed and other.request.action is Action.RELEASE
-        has_same_artifacts = {*other.request.artifacts} == {*request.artifacts}
-        if is_full and other.chain[-1].position > after and has_same_artifacts:
+        is_regular_approval = other.is_committed and other.request.action is Action.RELEASE
+        has_same_artifacts = set(other.request.artifacts) == set(request.artifacts)
+        is_later = other.chain[-1].position > emergency.chain[-1].position
+        if is_regular_approval and is_later and has_same_artifacts:
             return other.ended_at
     return None
 
 
 def reports_due(product: str, state: LogState, history: LogHistory) -> list[tuple[CeremonyState, datetime]]:
     """Return each of a product's break-glass releases that has no report yet, with the report's due date."""
-    cases = find_ceremonies(history, index_keys.break_glass(product))
-    unreported = (ceremony for ceremony in cases if not ceremony.declarations(Report))
-    return [
-        (ceremony, ceremony.chain[-1].entry.at + require_readable(state.settings).report_within)
-        for ceremony in unreported
-    ]
+    unreported = []
+    for emergency in find_ceremonies(history, index_keys.break_glass(product)):
+        if not emergency.declarations(Report):
+            due = emergency.chain[-1].entry.at + require_readable(state.settings).report_within
+            unreported.append((emergency, due))
+    return unreported

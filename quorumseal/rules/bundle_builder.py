@@ -38,6 +38,7 @@ Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 def make_bundle(ceremony: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
     """Build a committed ceremony's bundle, or raise ``release.unwitnessed`` if it lacks cosignatures."""
     require(ceremony.is_witnessed, "release.unwitnessed", release=ceremony.release)
+
     policy = ceremony.policy
     commit = ceremony.chain[-1]
     return Bundle(
@@ -56,21 +57,25 @@ def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
     earlier = history.find(index_keys.COSIGNATURES, newest=1, before=position)
     before = None
     policy_of = cache(partial(load_policy, history))
+
     while commits := history.find(index_keys.COMMITS, newest=1, before=before):
         commit = commits[0].entry
         if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
             break  # This request and all earlier requests had expired by then.
+
         adopted = policy_of(commit.policy)
         before = commits[0].position
         notes = _cosignatures_of(commits[0], history)
         if len(notes) < adopted.policy.log.threshold:
             continue
+
         if notes[-1].position >= position:
             ceremonies.append(load_ceremony(history, commit.ceremony or ""))
         else:
             # The witnesses of this commit also cosigned all earlier commits under the same policy. Skip to
             # the previous policy, whose commits may have needed different witnesses.
             before = adopted.position
+
     return ceremonies[::-1]
 
 
@@ -84,11 +89,15 @@ def changes_publication(before: LogState, after: LogState) -> bool:
     new = after.cosignatures
     if before.policy.digest != after.policy.digest or old.proving != new.proving:
         return True
+
     existing = new.commits[: len(old.commits)]
+    if existing != old.commits:
+        return True
+
     added = new.commits[len(old.commits) :]
     ceremonies = (before.open_ceremonies.get(commit.request) for commit in added)
     are_all_releases = all(ceremony and ceremony.request.action.releases for ceremony in ceremonies)
-    return existing != old.commits or not are_all_releases
+    return not are_all_releases
 
 
 def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEntry]:
@@ -96,7 +105,8 @@ def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEnt
 
     This reads the ceremony backward, to avoid loading the many large statements that precede the commit.
     """
-    later = [*find_backward(history, index_keys.ceremony(commit.entry.ceremony or ""), after=commit.position)]
+    label = index_keys.ceremony(commit.entry.ceremony or "")
+    later = list(find_backward(history, label, after=commit.position))
     return [stored for stored in reversed(later) if stored.entry.ceremony is None]
 
 
@@ -106,7 +116,8 @@ def bundle_name(ceremony: CeremonyState) -> str:
     If the same version is approved again, the new bundle has the same name and replaces the old bundle.
     """
     action = ceremony.request.action
-    return f"{ceremony.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
+    suffix = "" if action is Action.RELEASE else f"@{action}"
+    return f"{ceremony.release}{suffix}.quorumseal.json"
 
 
 def make_status(
@@ -117,18 +128,24 @@ def make_status(
     Returns:
         The policy of that entry, and the status, which the caller must sign with the log's current key.
     """
-    if (logged := find_witnessed_status(state, history)) is None:
+    status_entry = find_witnessed_status(state, history)
+    if status_entry is None:
         return None
+
     proving = state.cosignatures.proving
     notes = (_entry_at(history, index_keys.COSIGNATURES, cosigned.note) for cosigned in proving)
-    adopted = load_policy(history, logged.entry.policy)
+    adopted = load_policy(history, status_entry.entry.policy)
+
+    # Recent ceremonies get only the space that the policy and the outcomes leave.
     room = min(MAX_RECENT_BYTES, MAX_DOCUMENT_BYTES - adopted.file_bytes - state.outcome_bytes)
+    recent = _fit(recent_ceremonies(state, history, at=at), room)
+
     status = Status(
         signed_at=truncate_to_milliseconds(max(at, state.witness_state.at)),
-        outcomes=outcomes_of(state, history, before=logged.position),
-        entry=logged.entry,
-        proofs=_build_proofs(logged, notes, adopted.policy.log, history, prove),
-        recent=tuple(islice(_fit(recent_ceremonies(state, history, at=at), room), MAX_RECENT_CEREMONIES)),
+        outcomes=outcomes_of(state, history, before=status_entry.position),
+        entry=status_entry.entry,
+        proofs=_build_proofs(status_entry, notes, adopted.policy.log, history, prove),
+        recent=tuple(islice(recent, MAX_RECENT_CEREMONIES)),
     )
     return adopted.signed, status
 
@@ -140,17 +157,23 @@ def recent_ceremonies(state: LogState, history: LogHistory, *, at: datetime) -> 
     against that policy.
     """
     status = find_witnessed_status(state, history)
+    if status is None:
+        return
+
     for stored in history.find(index_keys.revocations(), before=state.size):
-        if status and stored.position > status.position and stored.entry.policy == status.entry.policy:
-            ceremony_state = load_ceremony(history, stored.entry.ceremony or "")
-            until = ceremony_state.ceremony.until
-            if until is None or at < until:
-                yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))
+        if stored.position <= status.position or stored.entry.policy != status.entry.policy:
+            continue
+
+        ceremony_state = load_ceremony(history, stored.entry.ceremony or "")
+        until = ceremony_state.ceremony.until
+        if until is None or at < until:
+            yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))
 
 
 def _fit(ceremonies: Iterable[RecentCeremony], remaining_bytes: int) -> Iterator[RecentCeremony]:
     for ceremony in ceremonies:
-        if (size := payload_bytes(canonical_json(ceremony.to_json()))) <= remaining_bytes:
+        size = payload_bytes(canonical_json(ceremony.to_json()))
+        if size <= remaining_bytes:
             remaining_bytes -= size
             yield ceremony
 
@@ -160,15 +183,13 @@ def _build_proofs(
 ) -> tuple[InclusionProof, ...]:
     first = find_first_position(history, log.origin) or 0
     index = logged.position - first
-    cosignatures = (open_cosignature(stored.entry, log) for stored in notes)
-    return tuple(
-        InclusionProof(
-            index=index,
-            inclusion=tuple(prove(first, index, cosignature.checkpoint.size)),
-            checkpoint=cosignature.note,
-        )
-        for cosignature in cosignatures
-    )
+
+    proofs = []
+    for stored in notes:
+        cosignature = open_cosignature(stored.entry, log)
+        inclusion = tuple(prove(first, index, cosignature.checkpoint.size))
+        proofs.append(InclusionProof(index=index, inclusion=inclusion, checkpoint=cosignature.note))
+    return tuple(proofs)
 
 
 def _entry_at(history: LogHistory, label: str, position: int) -> StoredEntry:

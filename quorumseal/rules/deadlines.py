@@ -68,23 +68,34 @@ def plan_times(
         at: The time at which the request is signed.
     """
     latest = at + (rule.duration if rule and rule.duration else MAX_OPEN_TIME)
+
     # If the settings are unreadable, only a hold can be requested, and its rule limits its duration.
     if isinstance(settings, Unreadable):
-        return latest if span is None else at + span, latest
-    limit = min(latest, at + MAX_REQUEST_AGE) if published_targets(settings, product) else latest
-    deadline = min(at + settings.deadline, limit) if span is None else at + span
-    margin = min(settings.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, _MIN_MARGIN)
-    return deadline, min(deadline + margin, latest)
+        deadline = latest if span is None else at + span
+        return deadline, latest
+
+    if span is not None:
+        deadline = at + span
+    elif published_targets(settings, product):
+        deadline = min(at + settings.deadline, at + MAX_REQUEST_AGE, latest)
+    else:
+        deadline = min(at + settings.deadline, latest)
+
+    margin = max(deadline - at, _MIN_MARGIN)
+    margin_count = min(settings.max_extensions + 1, MAX_OPEN_TIME.days)
+    expiry = min(deadline + margin_count * margin, latest)
+    return deadline, expiry
 
 
 def check_request_in_time(ceremony: Ceremony, deadline: datetime, state: LogState, *, at: datetime) -> None:
     """Check that a new request has time left to be approved, and that its deadline is within its limits."""
     request = ceremony.request
-    policy = state.policy
-    release = release_name(ceremony.request)
-    require(at < policy.expires or not request.action.releases, "policy.expired", expired=policy.expires)
+    if request.action.releases:
+        require(at < state.policy.expires, "policy.expired", expired=state.policy.expires)
+
     ends_at = min(deadline, commit_cutoff(ceremony))
-    require(at < ends_at, "request.expired", release=release, expired=ends_at)
+    require(at < ends_at, "request.expired", release=release_name(request), expired=ends_at)
+
     require(deadline <= request.expires, "request.deadline", latest=request.expires)
     check_deliverable_by(deadline, request, state.settings)
 
@@ -105,16 +116,16 @@ def find_timed_end(ceremony_state: CeremonyState, state: LogState, *, at: dateti
     commit_time = commits_at(ceremony_state, state)
     if at >= commit_cutoff(ceremony_state.ceremony):
         return EndReason.EXPIRED
-    if at < (commit_time or ceremony_state.deadline):
-        return None
-    return EndReason.COMMITTED if commit_time else EndReason.EXPIRED
+
+    if commit_time:
+        return EndReason.COMMITTED if at >= commit_time else None
+    return EndReason.EXPIRED if at >= ceremony_state.deadline else None
 
 
 def scheduled_end(ceremony_state: CeremonyState, state: LogState) -> datetime:
     """Return the time at which an open ceremony will end if no further statement arrives."""
-    return min(
-        commits_at(ceremony_state, state) or ceremony_state.deadline, commit_cutoff(ceremony_state.ceremony)
-    )
+    due = commits_at(ceremony_state, state) or ceremony_state.deadline
+    return min(due, commit_cutoff(ceremony_state.ceremony))
 
 
 def commits_at(ceremony_state: CeremonyState, state: LogState) -> datetime | None:
@@ -128,9 +139,11 @@ def commits_at(ceremony_state: CeremonyState, state: LogState) -> datetime | Non
     an upgrade can finish it.
     """
     quorum_time = _find_quorum_time(ceremony_state, state)
-    is_unreadable = isinstance(ceremony_state.notes, Unreadable)
-    if quorum_time is None or quorum_time >= ceremony_state.deadline or is_unreadable:
+    if quorum_time is None or quorum_time >= ceremony_state.deadline:
         return None
+    if isinstance(ceremony_state.notes, Unreadable):
+        return None
+
     if ceremony_state.request.action is not Action.BREAK_GLASS:
         return quorum_time
     return find_end_of_veto_window(ceremony_state, state, quorum_time)
@@ -139,16 +152,21 @@ def commits_at(ceremony_state: CeremonyState, state: LogState) -> datetime | Non
 def _find_quorum_time(ceremony_state: CeremonyState, state: LogState) -> datetime | None:
     """Return when the approvals that still count first formed a quorum, or None if they do not form one."""
     ceremony = ceremony_state.ceremony
+    seats = count_seats(ceremony.rule.quorum if ceremony.rule else ())
+
+    # Remove approvals, newest first, until the quorum is lost. The last one removed had completed it.
     quorum_time = None
     decisions = list(ceremony.decisions)
-    seats = count_seats(ceremony.rule.quorum if ceremony.rule else ())
     for index in reversed(range(len(decisions))):
-        if isinstance(decisions[index].decision, Approval):
-            so_far = replace(ceremony, decisions=tuple(decisions))
-            if len(decisions) < seats or not count(so_far, ceremony.policy, state.blocked).is_approved:
-                break
-            quorum_time = ceremony_state.chain[index + 1].entry.at
-            del decisions[index]
+        if not isinstance(decisions[index].decision, Approval):
+            continue
+
+        so_far = replace(ceremony, decisions=tuple(decisions))
+        if len(decisions) < seats or not count(so_far, ceremony.policy, state.blocked).is_approved:
+            break
+
+        quorum_time = ceremony_state.chain[index + 1].entry.at  # The chain starts with the request.
+        del decisions[index]
     return quorum_time
 
 
@@ -158,6 +176,9 @@ def commit_cutoff(ceremony: Ceremony) -> datetime:
     This is the earliest of the request's expiry, the end of a break-glass release or hold, and the policy's
     expiry. The policy's expiry applies only to releases, because an expired policy can still revoke and hold.
     """
-    request = ceremony.request
-    policy_end = ceremony.policy.expires if request.action.releases else None
-    return min(filter(None, (request.expires, ceremony.until, policy_end)))
+    limits = [ceremony.request.expires]
+    if until := ceremony.until:
+        limits.append(until)
+    if ceremony.request.action.releases:
+        limits.append(ceremony.policy.expires)
+    return min(limits)

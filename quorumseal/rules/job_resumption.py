@@ -47,8 +47,13 @@ def is_resumable(work: CeremonyState, ceremonies: Sequence[CeremonyState], polic
 def find_predecessors(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
     """Return the unbroken sequence of interrupted requests that a request resumes, oldest first."""
     attempts = _attempts(ceremony, _since_last_end(ceremonies))
-    if not attempts or attempts.pop().request != ceremony.request:
+    if not attempts:
         return []
+
+    newest = attempts.pop()
+    if newest.request != ceremony.request:
+        return []
+
     sequence = [ceremony]
     while attempts and _resumes(sequence[0], attempts[-1]):
         sequence.insert(0, attempts.pop())
@@ -57,7 +62,9 @@ def find_predecessors(ceremony: CeremonyState, ceremonies: Sequence[CeremonyStat
 
 def first_requested_at(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> datetime:
     """Return when a request was first logged, before any resumption. A CI job's token must be valid then."""
-    return [*find_predecessors(ceremony, ceremonies), ceremony][0].chain[0].entry.at
+    predecessors = find_predecessors(ceremony, ceremonies)
+    first = predecessors[0] if predecessors else ceremony
+    return first.chain[0].entry.at
 
 
 def _may_be_repeated(ceremony: CeremonyState) -> bool:
@@ -79,11 +86,13 @@ def _resumes(new: CeremonyState, old: CeremonyState) -> bool:
     """
     if not _may_be_repeated(old) or old.policy.log.origin != new.policy.log.origin:
         return False
+
+    has_same_key = old.ceremony.request_key == new.ceremony.request_key
+    if not has_same_key or not _keeps_requester_keys(old, new.policy):
+        return False
+
     expected = draft_resumed_request(old, new.request.policy, at=new.request.signed_at)
-    has_same_keys = old.ceremony.request_key == new.ceremony.request_key and _keeps_requester_keys(
-        old, new.policy
-    )
-    return has_same_keys and replace(expected, digest=new.request.digest) == new.request
+    return replace(expected, digest=new.request.digest) == new.request
 
 
 def _keeps_requester_keys(ceremony: CeremonyState, policy: Policy) -> bool:

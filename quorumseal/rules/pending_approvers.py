@@ -42,11 +42,12 @@ def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
     tally = count(_without_blocked_approvals(ceremony, blocked), policy, blocked)
     if not blocked and not is_for_threshold_key(ceremony):
         return tally
+
     eligible = {signer.name for signer in policy.signers if _approving_keys(signer, ceremony, blocked)}
-    seats = (
-        replace(role_tally, awaited=tuple(name for name in role_tally.awaited if name in eligible))
-        for role_tally in tally.seats
-    )
+    seats = []
+    for role_tally in tally.seats:
+        awaited = tuple(name for name in role_tally.awaited if name in eligible)
+        seats.append(replace(role_tally, awaited=awaited))
     return replace(tally, seats=tuple(seats))
 
 
@@ -59,26 +60,37 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
     ceremony = ceremony_state.ceremony
     invited = _awaited_approvers(ceremony_state, state)
     names = {name for in_role in invited.values() for name in in_role}
+
     phones = names - _signers_with_agents(ceremony, state.blocked)
     if not phones or has_independent_review(ceremony, state.blocked):
         return invited
+
     reviewers = possible_reviewers(ceremony, state.blocked)
     if names & reviewers:
         return invited
+
     signers = [signer for signer in ceremony.policy.signers if signer.name in reviewers]
-    return {
-        role: tuple(sorted({*in_role} - phones | {signer.name for signer in signers if role in signer.roles}))
-        for role, in_role in invited.items()
-    }
+    with_reviewers = {}
+    for role, in_role in invited.items():
+        without_phones = set(in_role) - phones
+        role_reviewers = {signer.name for signer in signers if role in signer.roles}
+        with_reviewers[role] = tuple(sorted(without_phones | role_reviewers))
+    return with_reviewers
 
 
 def _awaited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     seats = tally_of(ceremony_state.ceremony, state.blocked).seats
-    awaited = {role_tally.role: () if ceremony_state.ending else role_tally.awaited for role_tally in seats}
-    for regular in state.open_ceremonies.values() if has_link(ceremony_state.request) else ():
+    if ceremony_state.ending:
+        return {role_tally.role: () for role_tally in seats}
+
+    awaited = {role_tally.role: role_tally.awaited for role_tally in seats}
+    if not has_link(ceremony_state.request):
+        return awaited
+
+    for regular in state.open_ceremonies.values():
         if escalates(ceremony_state.request, regular.request):
             barred = barred_approvers(ceremony_state, regular)
-            awaited = {role: tuple(sorted({*names} - barred)) for role, names in awaited.items()}
+            awaited = {role: tuple(sorted(set(names) - barred)) for role, names in awaited.items()}
     return awaited
 
 
@@ -90,22 +102,27 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     has an agent, because nobody would be notified otherwise. They are always left out until there is an
     independent review.
     """
-    policy = ceremony_state.policy
-    rule = ceremony_state.ceremony.rule
+    ceremony = ceremony_state.ceremony
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)
-    with_agents = invited & _signers_with_agents(ceremony_state.ceremony, state.blocked)
-    if not has_independent_review(ceremony_state.ceremony, state.blocked):
+    with_agents = invited & _signers_with_agents(ceremony, state.blocked)
+    if not has_independent_review(ceremony, state.blocked):
         return with_agents
-    reviewers = policy.persons & _approvers_with_agents(ceremony_state.ceremony, state.blocked)
+
+    rule = ceremony.rule
     is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
-    has_enough_reviewers = len(reviewers) >= (1 if is_small else MIN_NON_PASSKEY_APPROVERS)
-    return invited if has_enough_reviewers or not with_agents else with_agents
+    needed_reviewers = 1 if is_small else MIN_NON_PASSKEY_APPROVERS
+    reviewers = ceremony.policy.persons & _approvers_with_agents(ceremony, state.blocked)
+    if with_agents and len(reviewers) < needed_reviewers:
+        return with_agents
+    return invited
 
 
 def possible_reviewers(ceremony: Ceremony, blocked: Set[str]) -> frozenset[str]:
     """Return the people whose approval with a signing key is, or would be, an independent review."""
-    roles = {requirement.role for requirement in (ceremony.rule.quorum if ceremony.rule else ())}
+    quorum = ceremony.rule.quorum if ceremony.rule else ()
+    roles = {requirement.role for requirement in quorum}
     members = {signer.name for signer in ceremony.policy.signers if signer.roles & roles}
+
     eligible = (ceremony.policy.persons & members) - ceremony.request.requesters - rejecters_of(ceremony)
     return eligible & _signers_with_agents(ceremony, blocked)
 
@@ -123,11 +140,10 @@ def find_passkey_page(name: str, ceremony: CeremonyState, state: LogState) -> st
 
 def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
     """Return the signers who have a veto role and an unblocked key, and have not requested or decided."""
+    decisions = _without_blocked_approvals(ceremony, blocked).decisions
+    participants = ceremony.request.requesters | {signed.decision.signer for signed in decisions}
+
     rule = ceremony.rule
-    participants = {
-        *ceremony.request.requesters,
-        *(decision.decision.signer for decision in _without_blocked_approvals(ceremony, blocked).decisions),
-    }
     holders = (signer for signer in ceremony.policy.signers if rule and signer.roles & rule.veto)
     eligible = (signer.name for signer in holders if any(key.id not in blocked for key in signer.keys))
     return tuple(sorted(set(eligible) - participants))
@@ -136,7 +152,7 @@ def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
 def who_could_only_veto(ceremony: Ceremony, blocked: Set[str]) -> list[str]:
     """Return the signers whose passkey can veto a release, although it cannot approve that release."""
     names = who_could_veto(ceremony, blocked) if is_for_threshold_key(ceremony) else ()
-    return sorted({*names} - _signers_with_agents(ceremony, blocked))
+    return sorted(set(names) - _signers_with_agents(ceremony, blocked))
 
 
 def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
@@ -146,32 +162,32 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
     """
     request = ceremony.request
     rule = ceremony.rule
-    checks = frozenset(check for requirement in (rule.quorum if rule else ()) for check in requirement.checks)
+    quorum = rule.quorum if rule else ()
+    checks = frozenset(check for requirement in quorum for check in requirement.checks)
     allows_passkeys = bool(possible_reviewers(ceremony, blocked))
-    possible_approvals = (
-        SignedDecision(
-            decision=Approval(
-                signer=signer.name,
-                signed_at=request.signed_at,
-                request=request.digest,
-                roles=signer.roles,
-                checks=checks,
-            ),
-            key=key,
+
+    decisions = list(ceremony.decisions)
+    for signer in ceremony.policy.signers:
+        approval = Approval(
+            signer=signer.name,
+            signed_at=request.signed_at,
+            request=request.digest,
+            roles=signer.roles,
+            checks=checks,
         )
-        for signer in ceremony.policy.signers
-        for key in _approving_keys(signer, ceremony, blocked)
-        if allows_passkeys or not key.is_passkey
-    )
-    return count(
-        replace(ceremony, decisions=(*ceremony.decisions, *possible_approvals)), ceremony.policy, blocked
-    )
+        for key in _approving_keys(signer, ceremony, blocked):
+            if allows_passkeys or not key.is_passkey:
+                decisions.append(SignedDecision(decision=approval, key=key))
+
+    return count(replace(ceremony, decisions=tuple(decisions)), ceremony.policy, blocked)
 
 
 def _approving_keys(signer: Signer, ceremony: Ceremony, blocked: Set[str]) -> list[Key]:
     """Return the keys with which a signer may approve. Specification rule C6 covers break-glass."""
-    allows_passkeys = ceremony.request.action is not Action.BREAK_GLASS and not is_for_threshold_key(ceremony)
-    return [key for key in signer.keys if key.id not in blocked and (allows_passkeys or not key.is_passkey)]
+    keys = [key for key in signer.keys if key.id not in blocked]
+    if ceremony.request.action is Action.BREAK_GLASS or is_for_threshold_key(ceremony):
+        return [key for key in keys if not key.is_passkey]
+    return keys
 
 
 def _signers_with_agents(ceremony: Ceremony, blocked: Set[str]) -> set[str]:
@@ -193,9 +209,12 @@ def _is_usable_signing_key(key: Key, blocked: Set[str]) -> bool:
 
 def _without_blocked_approvals(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
     """Remove the approvals by blocked keys. Rejections stay, because a rejection is final."""
-    remaining = (
-        decision
-        for decision in ceremony.decisions
-        if not (isinstance(decision.decision, Approval) and decision.key.id in blocked)
-    )
-    return replace(ceremony, decisions=tuple(remaining)) if blocked else ceremony
+    if not blocked:
+        return ceremony
+
+    remaining = []
+    for signed in ceremony.decisions:
+        is_blocked_approval = isinstance(signed.decision, Approval) and signed.key.id in blocked
+        if not is_blocked_approval:
+            remaining.append(signed)
+    return replace(ceremony, decisions=tuple(remaining))

@@ -63,13 +63,16 @@ def validity_of(
     ceremony = ceremony_state.ceremony
     policy = state.policy
     listed = is_listed(ceremony_state, state.inherited)
-    applying = applicable_revocations(
-        ceremony_state.request, revocations_of(state, history, ceremony_state.request.product), at=at
-    )
+
+    revocations = revocations_of(state, history, ceremony.request.product)
+    applying = applicable_revocations(ceremony.request, revocations, at=at)
+    # A hold has an end, and a revocation has None.
     ends = [outcome.revocation.until for outcome in applying if outcome.revocation]
+
     void = find_void_keys(ceremony_state, policy.revoked_keys, state, history)
     digest = ceremony_state.request.digest
     is_awaited = any(commit.request == digest and at < commit.until for commit in state.cosignatures.commits)
+
     applies = {
         Validity.REVOKED: None in ends,
         Validity.UNLISTED: not listed,
@@ -82,7 +85,10 @@ def validity_of(
         Validity.GOOD: True,
     }
     condition = next(validity for validity in Validity if applies[validity])
-    until = max(filter(None, ends)) if condition is Validity.HELD else ceremony.until
+
+    until = ceremony.until
+    if condition is Validity.HELD:
+        until = max(end for end in ends if end is not None)
     return ValidityResult(condition=condition, until=until, revocations=applying, void_keys=void)
 
 
@@ -117,15 +123,15 @@ def find_void_keys(
 
 def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
     """Return whether a commit would lack its request, its quorum, or its cosignatures without these keys."""
-    ceremony = ceremony_state.ceremony
+    if not keys:
+        return False
+    if not count(ceremony_state.ceremony, ceremony_state.policy, keys).is_approved:
+        return True
+
     log = ceremony_state.policy.log
-    witnesses = sum(
-        witness.name in ceremony_state.witnessed and witness.key.id not in keys for witness in log.witnesses
-    )
-    return bool(keys) and (
-        not count(ceremony, ceremony.policy, keys).is_approved
-        or (ceremony_state.is_witnessed and witnesses < log.threshold)
-    )
+    cosigners = (witness for witness in log.witnesses if witness.name in ceremony_state.witnessed)
+    remaining = sum(witness.key.id not in keys for witness in cosigners)
+    return ceremony_state.is_witnessed and remaining < log.threshold
 
 
 def applicable_revocations(
@@ -137,12 +143,14 @@ def applicable_revocations(
     lifts that revocation.
     """
     hashes = {subject.digest.sha256 for subject in request.artifacts}
-    return tuple(
-        outcome
-        for outcome in revocations
-        if outcome.commit not in request.lifts
-        and (revocation := outcome.revocation) is not None
-        and revocation.is_active_at(at)
-        and revocation.product == request.product
-        and (revocation.version == request.version or revocation.artifacts & hashes)
-    )
+
+    applicable = []
+    for outcome in revocations:
+        revocation = outcome.revocation
+        if revocation is None or outcome.commit in request.lifts:
+            continue
+        if not revocation.is_active_at(at) or revocation.product != request.product:
+            continue
+        if revocation.version == request.version or revocation.artifacts & hashes:
+            applicable.append(outcome)
+    return tuple(applicable)

@@ -91,6 +91,7 @@ def _is_opposed(
     ]
     regular = [ceremony for ceremony in same_files if ceremony.request.action is Action.RELEASE]
     approved = [ceremony for ceremony in same_files if ceremony.is_committed]
+
     if approved:
         vetoes = late_vetoes(approved[-1].request, history, state.policy)
         settled_until = approved[-1].chain[-1].position

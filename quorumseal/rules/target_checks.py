@@ -15,13 +15,16 @@ def is_approved_for(release: CeremonyState, target: Target) -> bool:
 
     Otherwise, a later policy and one person's go-ahead could publish what the approvers meant to keep back.
     """
+
+    def terms_of(target: Target) -> object:
+        return target.name, target.location, target.staging, target.files
+
     request = release.request
-    return any(
-        (own.name, own.location, own.staging, own.files)
-        == (target.name, target.location, target.staging, target.files)
-        for own in published_targets(settings_of(release.policy), request.product)
-        if own.break_glass or not request.action.is_temporary
-    )
+    for approved in published_targets(settings_of(release.policy), request.product):
+        accepts_action = approved.break_glass or not request.action.is_temporary
+        if accepts_action and terms_of(approved) == terms_of(target):
+            return True
+    return False
 
 
 def has_new_target(release: CeremonyState, settings: PolicySettings | Unreadable) -> bool:
@@ -42,13 +45,16 @@ def check_target_files(request: Request, settings: PolicySettings | Unreadable, 
     """
     if isinstance(settings, Unreadable) or request.action.is_temporary:
         return  # If the settings are unreadable, ``check_readable`` refuses the release.
+
     for target in settings.targets_for(request):
         for pattern, files in target.matches(request).items():
-            if not files and not _was_approved(request, history):
-                missing = {
-                    "staging" if target.staging else "pattern": pattern.replace("{version}", request.version)
-                }
-                raise QuorumsealError("request.target_files", target=target.name, **missing)
+            if files or _was_approved(request, history):
+                continue
+
+            missing = pattern.replace("{version}", request.version)
+            if target.staging:
+                raise QuorumsealError("request.target_files", target=target.name, staging=missing)
+            raise QuorumsealError("request.target_files", target=target.name, pattern=missing)
 
 
 def _was_approved(request: Request, history: LogHistory) -> bool:
