@@ -201,16 +201,19 @@ def load_ceremony(history: LogHistory, request: str, *, before: int | None = Non
     Raises:
         QuorumsealError: ``ceremony.unknown``, if the log does not contain the request.
     """
-    found = history.find(index_keys.ceremony(request), before=before)
-    require(bool(found), "ceremony.unknown", request=request)
-    policy = policy_with_digest(history, found[0].entry.policy)
-    return reduce(_apply_entry, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
+    entries = history.find(index_keys.ceremony(request), before=before)
+    require(bool(entries), "ceremony.unknown", request=request)
+
+    first, *later = entries
+    policy = policy_with_digest(history, first.entry.policy)
+    opened = CeremonyState.of(open_ceremony(policy, first.entry), first)
+    return reduce(_apply_entry, later, opened)
 
 
 def update_ceremony(history: LogHistory, ceremony: CeremonyState, position: int) -> CeremonyState:
     """Bring a ceremony that was loaded earlier up to date, by applying its entries from ``position`` on."""
-    found = history.find(index_keys.ceremony(ceremony.request.digest))
-    return reduce(_apply_entry, (stored for stored in found if stored.position >= position), ceremony)
+    entries = history.find(index_keys.ceremony(ceremony.request.digest))
+    return reduce(_apply_entry, (stored for stored in entries if stored.position >= position), ceremony)
 
 
 def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonyState:
@@ -243,8 +246,11 @@ def end_reason_of(entry: Entry) -> EndReason:
     """
     if entry.type is EntryType.COMMIT:
         return EndReason.COMMITTED
-    aborts = (reason for reason in EndReason if reason is not EndReason.COMMITTED)
-    return next((abort for abort in aborts if entry.body == {"ending": abort}), EndReason.VOID)
+
+    for reason in EndReason:
+        if reason is not EndReason.COMMITTED and entry.body == {"ending": reason}:
+            return reason
+    return EndReason.VOID
 
 
 def ceremonies_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
@@ -259,8 +265,8 @@ def ceremonies_in_any_case(history: LogHistory, product: str, version: str) -> l
 
 def find_ceremonies(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
     """Return the ceremonies of the request or commit entries that have an index key, oldest first."""
-    found = history.find(label, newest=newest)
-    return [load_ceremony(history, stored.entry.ceremony or "") for stored in found]
+    entries = history.find(label, newest=newest)
+    return [load_ceremony(history, stored.entry.ceremony or "") for stored in entries]
 
 
 def approved_request(history: LogHistory, commit: StoredEntry) -> Request:
@@ -280,6 +286,6 @@ def newest_releases(
 
     The position is that of the version's first request, whether or not the request was approved.
     """
-    found = reversed(history.find(index_keys.releases(product), newest=most, before=before))
-    requests = ((stored.position, request_in(stored)) for stored in found)
+    entries = reversed(history.find(index_keys.releases(product), newest=most, before=before))
+    requests = ((stored.position, request_in(stored)) for stored in entries)
     return [(position, request.product, request.version) for position, request in requests]

@@ -40,22 +40,34 @@ def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
     note = read_body(entry, CosignatureNote).cosigned
     log_key = load_note_key(log.key)
-    names = [name for name, _ in split_note(note)[1]]
-    named = (witness for witness in log.witnesses if witness.name == names[-1])
-    witness = next((witness for witness in named if names == _line_names(log, witness)), None)
-    key = load_note_key(witness.key) if witness else None
-    if witness is None or key is None or log_key is None:
+    witness = _named_witness(note, log)
+    key = load_note_key(witness.key)
+    if key is None or log_key is None:
         raise QuorumsealError("cosignature.unlisted")
+
     checkpoint = open_checkpoint(note, log.origin, [log_key])
-    found = read_cosignatures(note, [Cosigner(witness.name, key)])
-    require(bool(found), "cosignature.unlisted")
+    cosignatures = read_cosignatures(note, [Cosigner(witness.name, key)])
+    require(bool(cosignatures), "cosignature.unlisted")
+
     return VerifiedCosignature(
-        witness=witness.name, key=witness.key, at=found[0].at, checkpoint=checkpoint, note=note
+        witness=witness.name, key=witness.key, at=cosignatures[0].at, checkpoint=checkpoint, note=note
     )
 
 
+def _named_witness(note: bytes, log: LogConfig) -> Witness:
+    """Return the witness whose lines, and no others, follow the log's line. This verifies no signature."""
+    _, signature_lines = split_note(note)
+    names = [name for name, _ in signature_lines]
+
+    for witness in log.witnesses:
+        if witness.name == names[-1] and names == _line_names(log, witness):
+            return witness
+    raise QuorumsealError("cosignature.unlisted")
+
+
 def _line_names(log: LogConfig, witness: Witness) -> list[str]:
-    return [log.origin, *[witness.name] * (HYBRID_LINES if witness.key.is_hybrid else 1)]
+    witness_lines = HYBRID_LINES if witness.key.is_hybrid else 1
+    return [log.origin] + [witness.name] * witness_lines
 
 
 class UnwitnessedCommit(JsonObject):
@@ -127,6 +139,7 @@ class CosignatureTracker(JsonObject):
             missing=policy.log.threshold,
             witnesses=frozenset(witness.name for witness in policy.log.witnesses),
         )
+
         unexpired = tuple(tracked for tracked in (*self.commits, commit) if at < tracked.until)
         return replace(self, commits=unexpired)
 
@@ -143,6 +156,7 @@ class CosignatureTracker(JsonObject):
         """
         if (old.origin, old.key) != (new.origin, new.key):
             return CosignatureTracker()
+
         remaining = {witness.name for witness in new.witnesses if witness in old.witnesses}
         commits = (replace(commit, witnesses=commit.witnesses & remaining) for commit in self.commits)
         possible = tuple(commit for commit in commits if len(commit.witnesses) >= commit.missing)
@@ -150,19 +164,21 @@ class CosignatureTracker(JsonObject):
 
     def with_commits_seen(self, witness: str, requests: frozenset[str]) -> "CosignatureTracker":
         """Record that a witness has cosigned the commits of the requests with the given digests."""
-        commits = (
-            replace(commit, missing=commit.missing - 1, witnesses=commit.witnesses - {witness})
-            if commit.request in requests
-            else commit
-            for commit in self.commits
-        )
-        return replace(self, commits=tuple(commit for commit in commits if commit.missing))
+        waiting = []
+        for commit in self.commits:
+            if commit.request in requests:
+                commit = replace(commit, missing=commit.missing - 1, witnesses=commit.witnesses - {witness})
+            if commit.missing:
+                waiting.append(commit)
+        return replace(self, commits=tuple(waiting))
 
     def with_status_seen(self, cosigned: CosignedStatus, threshold: int) -> "CosignatureTracker":
         """Record a cosignature on a status entry, and advance ``witnessed_status`` if there are enough."""
-        ahead = (*(other for other in self.ahead if other.witness != cosigned.witness), cosigned)
+        others = (other for other in self.ahead if other.witness != cosigned.witness)
+        ahead = (*others, cosigned)
         if len(ahead) < threshold:
             return replace(self, ahead=ahead)
+
         witnessed = min(cosigned_status.status for cosigned_status in ahead)
         still_ahead = tuple(cosigned for cosigned in ahead if cosigned.status > witnessed)
         return replace(self, ahead=still_ahead, proving=ahead)

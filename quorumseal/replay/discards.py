@@ -14,10 +14,9 @@ are warned even if they never saw the discarded history.
 
 from collections.abc import Callable, Iterable, Iterator
 from hashlib import sha256
-from itertools import dropwhile
 from typing import Literal
 
-from quorumseal.frozen import Frozen, replace
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import EntryType, read_body
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection
@@ -62,24 +61,40 @@ class Loss(Frozen):
 
 def find_losses(discarded: History, kept: History) -> list[Loss]:
     """Return what only ``discarded`` has. The result is empty only if ``kept`` has every effective entry."""
-    shared = (prefix for prefix, _ in _effective_entries(kept))
-    own = dropwhile(lambda pair: pair[0] == next(shared, None), _effective_entries(discarded))
-    losses = [loss for _, stored in own for loss in _describe(stored, discarded)]
-    old = discarded.state
-    new = kept.state
-    stopped = old.blocked.union(key.id for key in old.policy.revoked_keys) - new.blocked
-    names = sorted({signer.name for signer in (*new.policy.signers, *new.root.signers)}) if losses else []
-    owned = ((name, stopped & keys_of(name, new.policy, new.root)) for name in names)
-    return losses + [Loss(kind="block", signer=name, keys=keys) for name, keys in owned if keys]
+    losses: list[Loss] = []
+    kept_prefixes = (prefix for prefix, _ in _effective_entries(kept))
+    has_split = False
+    for prefix, stored in _effective_entries(discarded):
+        if not has_split:
+            has_split = prefix != next(kept_prefixes, None)
+        if has_split:
+            losses += _describe(stored, discarded)
+
+    if losses:
+        losses += _find_lost_blocks(discarded.state, kept.state)
+    return losses
+
+
+def _find_lost_blocks(discarded: LogState, kept: LogState) -> Iterator[Loss]:
+    """Yield a loss for each signer whose blocked or revoked keys would work again."""
+    revived = discarded.distrusted - kept.blocked
+    names = {signer.name for signer in (*kept.policy.signers, *kept.root.signers)}
+    for name in sorted(names):
+        if keys := revived & keys_of(name, kept.policy, kept.root):
+            yield Loss(kind="block", signer=name, keys=keys)
 
 
 def _effective_entries(history: History) -> Iterator[tuple[bytes, StoredEntry]]:
     """Yield each effective entry, with a hash of its log up to and including that entry."""
-    firsts = {stored.position for stored in history.store.find(index_keys.LOGS)}
+    log_starts = {stored.position for stored in history.store.find(index_keys.LOGS)}
     prefix = b""
     for position, data in enumerate(history.read_entries()):
-        prefix = sha256((b"" if position in firsts else prefix) + data).digest()
-        if is_effective((stored := StoredEntry(position, data)).entry):
+        if position in log_starts:
+            prefix = b""
+        prefix = sha256(prefix + data).digest()
+
+        stored = StoredEntry(position, data)
+        if is_effective(stored.entry):
             yield prefix, stored
 
 
@@ -88,36 +103,53 @@ def _describe(stored: StoredEntry, discarded: History) -> Iterator[Loss]:
 
     A decision is lost even if the kept history repeats it, because it may come too late there.
     """
-    entry = stored.entry
-    store = discarded.store
-    if entry.type is EntryType.POLICY:
-        yield Loss(kind="policy")
-        for release in sorted(discarded_of(LoggedPolicy.of(stored).policy)):
-            yield Loss(kind="warning", release=release)
-        return
-    if entry.type is EntryType.NOTE and _is_stop(stored, store):
-        veto = read_veto(stored, store)
-        yield Loss(
-            kind="rejection",
-            release=release_name(veto),
-            signer=veto.signer,
-            rejection=read_body(entry, Envelope),
-            is_confirmed=discarded.state.is_confirmed(stored),
-        )
-        return
-    if entry.type is EntryType.COMMIT:
-        loss = Loss(kind="outcome", action=approved_request(store, stored).action)
-    elif entry.type is EntryType.STATEMENT and isinstance(
-        statement := read_statement((envelope := read_body(entry, Envelope)).payload), Rejection
-    ):
-        loss = Loss(kind="rejection", signer=statement.signer, rejection=envelope)
-    else:
-        yield Loss(kind="other")
-        return
-    ceremony = load_ceremony(store, entry.ceremony or "")
-    is_release = loss.action is not None and loss.action.releases
-    is_confirmed = ceremony.is_witnessed if is_release else discarded.state.is_confirmed(stored)
-    yield replace(loss, release=release_name(ceremony.request), is_confirmed=is_confirmed)
+    match stored.entry.type:
+        case EntryType.POLICY:
+            yield Loss(kind="policy")
+            for release in sorted(discarded_of(LoggedPolicy.of(stored).policy)):
+                yield Loss(kind="warning", release=release)
+        case EntryType.NOTE if _is_stop(stored, discarded.store):
+            yield _describe_veto(stored, discarded)
+        case EntryType.COMMIT:
+            yield _describe_commit(stored, discarded)
+        case EntryType.STATEMENT:
+            yield _describe_statement(stored, discarded)
+        case _:
+            yield Loss(kind="other")
+
+
+def _describe_veto(stored: StoredEntry, discarded: History) -> Loss:
+    veto = read_veto(stored, discarded.store)
+    return Loss(
+        kind="rejection",
+        release=release_name(veto),
+        signer=veto.signer,
+        rejection=read_body(stored.entry, Envelope),
+        is_confirmed=discarded.state.is_confirmed(stored),
+    )
+
+
+def _describe_commit(stored: StoredEntry, discarded: History) -> Loss:
+    action = approved_request(discarded.store, stored).action
+    ceremony = load_ceremony(discarded.store, stored.entry.ceremony or "")
+    is_confirmed = ceremony.is_witnessed if action.releases else discarded.state.is_confirmed(stored)
+    return Loss(kind="outcome", release=ceremony.release, action=action, is_confirmed=is_confirmed)
+
+
+def _describe_statement(stored: StoredEntry, discarded: History) -> Loss:
+    envelope = read_body(stored.entry, Envelope)
+    statement = read_statement(envelope.payload)
+    if not isinstance(statement, Rejection):
+        return Loss(kind="other")
+
+    ceremony = load_ceremony(discarded.store, stored.entry.ceremony or "")
+    return Loss(
+        kind="rejection",
+        release=ceremony.release,
+        signer=statement.signer,
+        rejection=envelope,
+        is_confirmed=discarded.state.is_confirmed(stored),
+    )
 
 
 def _is_stop(stored: StoredEntry, history: LogHistory) -> bool:
@@ -130,8 +162,10 @@ def is_discarded(history: LogHistory, product: str, version: str) -> bool:
 
     A hold or a break-glass release does not settle the matter, because neither needs the regular quorum.
     """
-    for policy in history.find(index_keys.discarded(f"{product}@{version}"), newest=1):
-        requests = find_backward(history, index_keys.requests(product, version), after=policy.position)
-        later = (load_ceremony(history, stored.entry.ceremony or "") for stored in requests)
-        return not any(found.is_committed and not found.request.action.is_temporary for found in later)
-    return False
+    recoveries = history.find(index_keys.discarded(f"{product}@{version}"), newest=1)
+    if not recoveries:
+        return False
+
+    requests = find_backward(history, index_keys.requests(product, version), after=recoveries[0].position)
+    later = (load_ceremony(history, stored.entry.ceremony or "") for stored in requests)
+    return not any(ceremony.is_committed and not ceremony.request.action.is_temporary for ceremony in later)

@@ -36,10 +36,9 @@ def can_escalate(emergency: Request, regular: Request) -> bool:
     def subject_of(request: Request) -> object:
         return request.policy, request.product, request.version, frozenset(request.artifacts)
 
-    has_actions = (emergency.action, regular.action) == (Action.BREAK_GLASS, Action.RELEASE)
-    return (
-        has_actions and subject_of(emergency) == subject_of(regular) and emergency.waivers <= regular.waivers
-    )
+    if emergency.action != Action.BREAK_GLASS or regular.action != Action.RELEASE:
+        return False
+    return subject_of(emergency) == subject_of(regular) and emergency.waivers <= regular.waivers
 
 
 def escalates(emergency: Request, regular: Request) -> bool:
@@ -49,7 +48,10 @@ def escalates(emergency: Request, regular: Request) -> bool:
 
 def find_regular(request: Request, history: LogHistory) -> CeremonyState | None:
     """Return the regular request that a request escalates, or None if the request has no valid link."""
-    ceremonies = ceremonies_of(history, request.product, request.version) if has_link(request) else ()
+    if not has_link(request):
+        return None
+
+    ceremonies = ceremonies_of(history, request.product, request.version)
     return next((ceremony for ceremony in ceremonies if escalates(request, ceremony.request)), None)
 
 
@@ -60,12 +62,15 @@ def find_partner(emergency: CeremonyState, ceremonies: Sequence[CeremonyState]) 
     it is a later request for the same files. Only screens use this function, and no rule does.
     """
     request = emergency.request
-    position = emergency.chain[0].position
     linked = next((regular for regular in ceremonies if escalates(request, regular.request)), None)
     if emergency.ending or (linked and not linked.ending):
         return linked
-    later = (regular for regular in ceremonies if not regular.ending and regular.chain[0].position > position)
-    return next((regular for regular in later if can_escalate(request, regular.request)), linked)
+
+    for regular in ceremonies:
+        is_later = regular.chain[0].position > emergency.chain[0].position
+        if is_later and not regular.ending and can_escalate(request, regular.request):
+            return regular
+    return linked
 
 
 def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -> bool:
@@ -115,15 +120,17 @@ def stops_emergency(regular: Request, emergency: Request, history: LogHistory) -
 
 def _find_regulars(request: Request, history: LogHistory) -> list[CeremonyState]:
     """Return the regular request that a request escalates, and its continuations under later policies."""
-    if (regular := find_regular(request, history)) is None:
+    regular = find_regular(request, history)
+    if regular is None:
         return []
+
     return [
         ceremony
         for ceremony in ceremonies_of(history, request.product, request.version)
         if ceremony.chain[0].position >= regular.chain[0].position
         and ceremony.request.action is Action.RELEASE
         and ceremony.request.requesters == regular.request.requesters
-        and {*ceremony.request.artifacts} == {*request.artifacts}
+        and set(ceremony.request.artifacts) == set(request.artifacts)
     ]
 
 
@@ -134,4 +141,6 @@ def barred_approvers(emergency: CeremonyState, regular: CeremonyState) -> set[st
     """
     rejecters = rejecters_of(regular.ceremony)
     rule = emergency.ceremony.rule
-    return rejecters if rule and rule.requester_counts else rejecters | regular.request.requesters
+    if rule and rule.requester_counts:
+        return rejecters
+    return rejecters | regular.request.requesters

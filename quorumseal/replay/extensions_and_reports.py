@@ -61,9 +61,11 @@ def _check_extension(
     request = ceremony.request
     release = ceremony.release
     signer = extension.signer
+
     check_open(ceremony)
     require(at < ceremony.deadline, "ceremony.expired", release=release)
     require(signer in who_may_extend(ceremony), "statement.not_allowed", cause="extension", release=release)
+
     # A replica that cannot read the limit follows the extensions that a newer coordinator has logged.
     # Otherwise it would show an open request as expired. ``check_readable`` refuses new extensions.
     if isinstance(settings, PolicySettings):
@@ -71,6 +73,7 @@ def _check_extension(
         used = sum(earlier.signer == signer for earlier in ceremony.declarations(Extension))
         limit = settings.max_extensions
         require(used < limit, "statement.quota", cause="extensions", release=release, limit=limit)
+
     earliest = ceremony.deadline
     latest = request.expires
     is_in_range = earliest < extension.deadline <= latest
@@ -85,6 +88,7 @@ def _check_report(report: Report, ceremony: CeremonyState, policy: Policy) -> No
     is_break_glass = ceremony.request.action is Action.BREAK_GLASS
     require(ceremony.is_committed and is_break_glass, "request.mismatch", cause="report", release=release)
     require(report.signer in policy.persons, "statement.not_allowed", cause="report", release=release)
-    own_count = sum(declaration.signer == report.signer for declaration in ceremony.declarations(Report))
-    is_within_quota = own_count < MAX_REPORTS_PER_SIGNER
-    require(is_within_quota, "statement.quota", cause="reports", release=release, limit=own_count)
+
+    used = sum(declaration.signer == report.signer for declaration in ceremony.declarations(Report))
+    is_within_quota = used < MAX_REPORTS_PER_SIGNER
+    require(is_within_quota, "statement.quota", cause="reports", release=release, limit=used)

@@ -91,31 +91,46 @@ def add_block(
     owner = block.owner
     require(block.policy == policy.digest, "statement.policy")
     require(bool(block.keys) and block.keys <= keys_of(owner, policy, root), "block.keys", owner=owner)
-    require(
-        block.signer == owner or block.signer in policy.persons,
-        "statement.not_allowed",
-        cause="block",
-        owner=owner,
-    )
+    may_vote = block.signer == owner or block.signer in policy.persons
+    require(may_vote, "statement.not_allowed", cause="block", owner=owner)
+
     votes = active_votes(votes, blocked, at=at)
     already_voted = {key_id for vote in votes if vote.key == key.id for key_id in vote.keys}
     require(not block.keys <= already_voted, "block.repeated", owner=owner)
 
     vote = BlockVote(signer=block.signer, key=key.id, at=at, owner=owner, keys=block.keys)
-    for_owner = (block_vote for block_vote in (*votes, vote) if block_vote.owner == owner)
-    person_votes = [block_vote for block_vote in for_owner if block_vote.signer in policy.persons]
-    voters = {key_id: {vote.signer for vote in person_votes if key_id in vote.keys} for key_id in block.keys}
-    blocked = {*blocked, *(key_id for key_id, names in voters.items() if len(names) >= MIN_BLOCKERS)}
+    votes = (*votes, vote)
+    blocked = set(blocked) | _keys_with_enough_votes(block, votes, policy)
+
+    # Without a second vote, a key can block only itself, and the agent keys once no signing key is left.
     if block.signer == owner:
         blocked |= block.keys & {key.id}
-        owner_keys = (listed for signer in policy.signers if signer.name == owner for listed in signer.keys)
-        if all(owner_key.id in blocked or owner_key.is_passkey for owner_key in owner_keys):
+        if not _has_signing_key(owner, policy, blocked):
             blocked |= block.keys & _agent_keys(owner, policy)
-    return (*votes, vote), frozenset(blocked)
+    return votes, frozenset(blocked)
+
+
+def _keys_with_enough_votes(block: KeyBlock, votes: Sequence[BlockVote], policy: Policy) -> set[str]:
+    """Return the keys in a statement that enough different people have voted to block."""
+    person_votes = [vote for vote in votes if vote.owner == block.owner and vote.signer in policy.persons]
+
+    key_ids = set()
+    for key_id in block.keys:
+        voters = {vote.signer for vote in person_votes if key_id in vote.keys}
+        if len(voters) >= MIN_BLOCKERS:
+            key_ids.add(key_id)
+    return key_ids
+
+
+def _has_signing_key(owner: str, policy: Policy, blocked: Set[str]) -> bool:
+    keys = (key for signer in policy.signers if signer.name == owner for key in signer.keys)
+    return any(key.id not in blocked and not key.is_passkey for key in keys)
 
 
 def all_blocks(history: LogHistory) -> list[tuple[StoredEntry, KeyBlock]]:
     """Return all valid key block statements, oldest first, including votes that were never seconded."""
-    found = history.find(index_keys.BLOCKS)
-    declarations = ((stored, read_declaration(read_body(stored.entry, Envelope).payload)) for stored in found)
+    entries = history.find(index_keys.BLOCKS)
+    declarations = (
+        (stored, read_declaration(read_body(stored.entry, Envelope).payload)) for stored in entries
+    )
     return [(logged, block) for logged, block in declarations if isinstance(block, KeyBlock)]

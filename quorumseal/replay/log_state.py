@@ -154,14 +154,18 @@ class LogState(Frozen, dict=True):
 
     def needs_cosignature_from(self, name: str) -> bool:
         """Return whether a commit, a status entry, or a stop is waiting for a cosignature under this name."""
-        tracker = self.cosignatures
         lacks_stop = any(agent.name == name for agent in self.stops.lagging)
-        witnesses = (cosigners_of(self.policy) if lacks_stop else self.policy.log).witnesses
-        return any(witness.name == name and witness.key.id not in self.blocked for witness in witnesses) and (
-            lacks_stop
-            or tracker.lacks_status(name, tracker.last_status)
-            or any(commit.awaits(name, self.witness_state.at) for commit in tracker.commits)
+        log = cosigners_of(self.policy) if lacks_stop else self.policy.log
+        may_cosign = any(
+            witness.name == name and witness.key.id not in self.blocked for witness in log.witnesses
         )
+        if not may_cosign:
+            return False
+
+        tracker = self.cosignatures
+        if lacks_stop or tracker.lacks_status(name, tracker.last_status):
+            return True
+        return any(commit.awaits(name, self.witness_state.at) for commit in tracker.commits)
 
     def shortfalls(self, stop: StoredEntry) -> list[Shortfall]:
         """Return who could still act against a stop, which is an entry with the index key ``STOPS``."""
@@ -190,9 +194,12 @@ class StagedEntry(Frozen):
         state = self.state
         if is_effective(self.entry):
             state = replace(state, seal=seal_at(state.checkpoint))
-        is_waiting = state.cosignatures.is_waiting or state.stops.lagging
-        tree = [index_keys.tree(state.witness_state.tree.root())] if is_waiting else []
-        store.add(StoredEntry.of(state.size - 1, self.entry), (*self.labels, *tree))
+
+        labels = self.labels
+        if state.cosignatures.is_waiting or state.stops.lagging:
+            labels = (*labels, index_keys.tree(state.witness_state.tree.root()))
+
+        store.add(StoredEntry.of(state.size - 1, self.entry), labels)
         return state
 
 
@@ -216,9 +223,12 @@ def start_log(entry: Entry, store: LogStore, *, pinned: str | None, at: datetime
         first = read_root(read_body(entry, PolicyEntryBody).signed.roots[0].payload)
         require(first.previous is None, "root.chain")
         pinned = first.digest
+
     witness_state = open_witness_state(entry, pinned, at=at)
     require(not witness_state.policy.history and not witness_state.outcomes, "log.missing")
-    return _stage_policy(None, witness_state, entry).save(store)
+
+    staged = _stage_policy(None, witness_state, entry)
+    return staged.save(store)
 
 
 def append_entry(state: LogState, entry: Entry, store: LogStore, *, at: datetime) -> LogState:
@@ -246,10 +256,12 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
     """
     source = outcome_source_of(state, history) if entry.type is EntryType.POLICY else None
     witness_state = append(_witness_state_for(entry, state, history), entry, at=at, source=source)
+
     if entry.type is EntryType.POLICY:
         if witness_state.policy.log.origin != state.policy.log.origin:
             _check_new_log(witness_state, state, history)
         return _with_lost_commits(_stage_policy(state, witness_state, entry), state, history)
+
     logged = StoredEntry.of(state.size, entry)
     state = replace(state, witness_state=_without_history(witness_state))
     match entry.type:
@@ -288,7 +300,7 @@ def _check_new_log(new: WitnessState, old: LogState, history: LogHistory) -> Non
     # If two logs shared an origin, they would look like a split view, and could hide a real one.
     require(find_first_position(history, origin) is None, "log.origin", origin=origin)
     require(has_seal(new.policy, old.seal) and new.policy.history == old.policy.lineage, "log.seal")
-    require({*new.outcomes} <= {*outcomes_of(old, history)}, "log.seal")
+    require(set(new.outcomes) <= set(outcomes_of(old, history)), "log.seal")
 
 
 def _witness_state_for(entry: Entry, state: LogState, history: LogHistory) -> WitnessState:
@@ -310,17 +322,20 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
     """Compute the state after a policy entry, which interrupts all open ceremonies."""
     logged = LoggedPolicy.of(StoredEntry.of(old.size if old else 0, entry))
     policy = witness_state.policy
-    ceremony_labels = map(index_keys.ceremony, old.open_ceremonies if old else ())
-    labels = [index_keys.POLICIES, index_keys.policy(policy.digest), *ceremony_labels]
-    changed = {*listings_of(policy, logged.root)} ^ {*(listings_of(old.policy, old.root) if old else ())}
-    subjects = {subject for _, name, key in changed for subject in (name, key.id, key.mldsa44) if subject}
-    labels += map(index_keys.listing, sorted(subjects))
-    blocked = (old.blocked & listed_keys(policy, logged.root)) - unblocks_of(policy) if old else frozenset()
+
+    labels = [index_keys.POLICIES, index_keys.policy(policy.digest)]
+    blocked: frozenset[str] = frozenset()
+    if old is not None:
+        labels += map(index_keys.ceremony, old.open_ceremonies)
+        blocked = (old.blocked & listed_keys(policy, logged.root)) - unblocks_of(policy)
+    labels += _listing_labels(old, policy, logged.root)
+
     if old is None or old.policy.log.origin != policy.log.origin:
         # The list may add blocks from a discarded history, but it must not silently end one (ADR 28).
         require(blocked <= blocks_of(policy), "log.blocks")
         labels += map(index_keys.carried_block, sorted(blocks_of(policy) - blocked))
         blocked = blocks_of(policy)
+
         inherited = InheritedOutcomes.of(logged.stored)
         labels += [index_keys.LOGS, index_keys.origin(policy.log.origin)]
         labels += map(index_keys.discarded, sorted(discarded_of(policy)))
@@ -328,10 +343,12 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
     else:
         inherited = old.inherited
         size = old.outcome_bytes
+
     stops = StopTracker()
     if old is not None:  # The first policy is not a stop, because no earlier one can be shown in its place.
         stops = old.stops.with_policy(old.policy, policy, logged.position, entry.at)
         labels.append(index_keys.STOPS)
+
     state = LogState(
         witness_state=_without_history(witness_state),
         signed=logged.signed,
@@ -348,6 +365,14 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
         outcome_bytes=size,
     )
     return StagedEntry(state=state, entry=entry, labels=tuple(labels))
+
+
+def _listing_labels(old: LogState | None, policy: Policy, root: Root) -> list[str]:
+    """Index a policy by the keys that it adds, drops, or moves, and by their owners."""
+    old_listings = listings_of(old.policy, old.root) if old else []
+    changed = set(listings_of(policy, root)) ^ set(old_listings)
+    subjects = {subject for _, name, key in changed for subject in (name, key.id, key.mldsa44) if subject}
+    return [index_keys.listing(subject) for subject in sorted(subjects)]
 
 
 def _with_lost_commits(staged: StagedEntry, old: LogState, history: LogHistory) -> StagedEntry:
@@ -393,24 +418,29 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
     ceremony = state.witness_state.open[digest]
     labels = [index_keys.ceremony(digest), index_keys.STATEMENTS]
     request = ceremony.request
+
     if ceremony.decisions:
         previous = state.open_ceremonies[digest]
         ceremony_state = replace(previous, ceremony=ceremony, chain=(*previous.chain, logged))
-        labels.append(index_keys.statement(ceremony.decisions[-1].decision.digest))
-        if isinstance(ceremony.decisions[-1].decision, Rejection):
+
+        signed = ceremony.decisions[-1]
+        labels.append(index_keys.statement(signed.decision.digest))
+        if isinstance(signed.decision, Rejection):
             state = _with_stop(state, logged)
             labels.append(index_keys.STOPS)
-        if request.action.releases and is_veto(ceremony.decisions[-1], ceremony):
+        if request.action.releases and is_veto(signed, ceremony):
             labels += _veto_labels(request, history)
     else:
         ceremony_state = CeremonyState.of(ceremony, logged)
-        version = index_keys.requests(request.product, request.version)
-        any_case = index_keys.requests_in_any_case(request.product, request.version)
-        labels += [index_keys.statement(digest), version, any_case]
+
+        version_label = index_keys.requests(request.product, request.version)
+        any_case_label = index_keys.requests_in_any_case(request.product, request.version)
+        labels += [index_keys.statement(digest), version_label, any_case_label]
         if request.action is Action.BREAK_GLASS:
             labels.append(index_keys.BREAK_GLASS_REQUESTS)
-        if not history.find(version, newest=1):
+        if not history.find(version_label, newest=1):
             labels += [index_keys.releases(), index_keys.releases(request.product)]
+
     state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})
     return StagedEntry(state=state, entry=logged.entry, labels=tuple(labels))
 
@@ -439,39 +469,56 @@ def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
 
 def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
     """Compute the state after a commit or abort entry that the kernel has already verified."""
-    entry = logged.entry
-    others = dict(state.open_ceremonies)
-    tracker = state.cosignatures
-    ended = others.pop(entry.ceremony or "")
-    ceremony = ended.ceremony
-    request = ceremony.request
+    still_open = dict(state.open_ceremonies)
+    ended = still_open.pop(logged.entry.ceremony or "")
+    state = replace(state, open_ceremonies=still_open)
+
+    if logged.entry.type is EntryType.ABORT:
+        return _stage_abort(state, logged.entry, ended)
+    return _stage_commit(state, logged, ended, history)
+
+
+def _stage_abort(state: LogState, entry: Entry, ended: CeremonyState) -> StagedEntry:
+    state = replace(state, interrupted=_with_interruptions(state, [ended], entry.at))
+
+    labels = [
+        index_keys.ceremony(ended.request.digest),
+        index_keys.failures(ended.ceremony.request_key.id, ended.request.action),
+    ]
+    if end_reason_of(entry) is EndReason.EXPIRED:
+        labels.append(index_keys.EXPIRIES)
+    return StagedEntry(state=state, entry=entry, labels=tuple(labels))
+
+
+def _stage_commit(
+    state: LogState, logged: StoredEntry, ended: CeremonyState, history: LogHistory
+) -> StagedEntry:
+    request = ended.request
+    check_vetoes(request, history)
+    is_off = is_called_off(request, history, state.distrusted)
+    require(not is_off, "break_glass.called_off", release=release_name(request))
+
+    tracker = state.cosignatures.with_commit(logged.position, ended.ceremony, logged.entry.at)
+    state = replace(state, cosignatures=tracker, outcome_bytes=state.outcome_bytes + request_bytes(request))
+    if request.action is Action.REVOKE:
+        state = replace(state, revocation_bytes=state.revocation_bytes + request_bytes(request))
+
     product = request.product
-    labels = [index_keys.ceremony(request.digest)]
-    if entry.type is EntryType.ABORT:
-        state = replace(state, interrupted=_with_interruptions(state, [ended], entry.at))
-        labels.append(index_keys.failures(ceremony.request_key.id, request.action))
-        if end_reason_of(entry) is EndReason.EXPIRED:
-            labels.append(index_keys.EXPIRIES)
+    labels = [
+        index_keys.ceremony(request.digest),
+        index_keys.COMMITS,
+        index_keys.head(state.witness_state.head),
+    ]
+    if request.action.releases:
+        labels += [index_keys.released(product), index_keys.released(product, request.version)]
+        labels += {index_keys.released_file(product, file.digest.sha256) for file in request.artifacts}
     else:
-        check_vetoes(request, history)
-        is_off = is_called_off(request, history, state.distrusted)
-        require(not is_off, "break_glass.called_off", release=release_name(request))
-        tracker = tracker.with_commit(logged.position, ceremony, entry.at)
-        state = replace(state, outcome_bytes=state.outcome_bytes + request_bytes(request))
-        if request.action is Action.REVOKE:
-            state = replace(state, revocation_bytes=state.revocation_bytes + request_bytes(request))
-        labels += [index_keys.COMMITS, index_keys.head(state.witness_state.head)]
-        if request.action.releases:
-            labels += [index_keys.released(product), index_keys.released(product, request.version)]
-            labels += {index_keys.released_file(product, file.digest.sha256) for file in request.artifacts}
-        else:
-            labels += [index_keys.revocations(), index_keys.revocations(product), index_keys.STOPS]
-            state = _with_stop(state, logged)
-        if request.action is Action.BREAK_GLASS:
-            labels.append(index_keys.break_glass(product))
-    return StagedEntry(
-        state=replace(state, open_ceremonies=others, cosignatures=tracker), entry=entry, labels=tuple(labels)
-    )
+        labels += [index_keys.revocations(), index_keys.revocations(product), index_keys.STOPS]
+        state = _with_stop(state, logged)
+    if request.action is Action.BREAK_GLASS:
+        labels.append(index_keys.break_glass(product))
+
+    return StagedEntry(state=state, entry=logged.entry, labels=tuple(labels))
 
 
 def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
@@ -485,11 +532,13 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
     require(entry.previous is None, "note.misplaced")
     if is_cosignature(entry):
         return _apply_cosignature(state, entry, history)
+
     declaration, key = open_declaration(read_body(entry, Envelope), state.policy)
     check_statement(declaration, key, state.policy, state.blocked, at=entry.at)
     check_new(declaration, history)
     expected_ceremony = declaration.request if isinstance(declaration, RequestDeclaration) else None
     require(entry.ceremony == expected_ceremony, "note.misplaced")
+
     if isinstance(declaration, KeyBlock):
         votes, blocked = add_block(
             declaration, key, state.policy, state.root, state.votes, state.blocked, at=entry.at
@@ -508,6 +557,7 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
             logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
             ceremony = replace(ceremony, declared=(*ceremony.declared, logged_declaration))
             state = replace(state, open_ceremonies={**state.open_ceremonies, declaration.request: ceremony})
+
     return StagedEntry(state=state, entry=entry, labels=(*labels, index_keys.statement(declaration.digest)))
 
 
@@ -515,29 +565,37 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
     """Credit a cosignature to the commits, statuses, and stops that it covers, or raise if none needs it."""
     require(entry.ceremony is None, "note.misplaced")
     cosignature = open_cosignature(entry, cosigners_of(state.policy))
-    tracker = state.cosignatures
     require(cosignature.key.id not in state.blocked, "key.blocked")
     require(
         cosignature.at <= entry.at + MAX_CLOCK_SKEW, "cosignature.time", dated=cosignature.at, now=entry.at
     )
+
+    # The checkpoint must be one that this log had while something was waiting for cosignatures.
     end = state.first + cosignature.checkpoint.size
     trees = history.find(index_keys.tree(cosignature.checkpoint.root))
     require(any(stored.position == end - 1 for stored in trees), "cosignature.not_needed")
 
+    tracker = state.cosignatures
     covered = (commit for commit in tracker.commits if commit.position < end)
     signed_at = max(cosignature.at, entry.at)
     witness = cosignature.witness
     commits = frozenset(commit.request for commit in covered if commit.awaits(witness, signed_at))
     tracker = tracker.with_commits_seen(witness, commits)
+
     is_witness = any(listed.name == witness for listed in state.policy.log.witnesses)
-    lacks_any = is_witness and tracker.lacks_status(witness, tracker.last_status)
-    for status in history.find(index_keys.STATUSES, newest=1, before=end) if lacks_any else ():
-        if status.entry.policy == state.policy.digest and tracker.lacks_status(witness, status.position):
-            cosigned_status = CosignedStatus(witness=witness, status=status.position, note=state.size - 1)
-            tracker = tracker.with_status_seen(cosigned_status, state.policy.log.threshold)
-    newest_stop = history.find(index_keys.STOPS, newest=1, before=end)
-    stops = state.stops.with_cosignature(witness, newest_stop[0].position) if newest_stop else state.stops
-    require((tracker, stops) != (state.cosignatures, state.stops), "cosignature.not_needed")
+    if is_witness and tracker.lacks_status(witness, tracker.last_status):
+        for status in history.find(index_keys.STATUSES, newest=1, before=end):
+            if status.entry.policy == state.policy.digest and tracker.lacks_status(witness, status.position):
+                cosigned_status = CosignedStatus(witness=witness, status=status.position, note=state.size - 1)
+                tracker = tracker.with_status_seen(cosigned_status, state.policy.log.threshold)
+
+    stops = state.stops
+    if newest_stop := history.find(index_keys.STOPS, newest=1, before=end):
+        stops = stops.with_cosignature(witness, newest_stop[0].position)
+
+    has_effect = tracker != state.cosignatures or stops != state.stops
+    require(has_effect, "cosignature.not_needed")
+
     label = index_keys.COSIGNATURES if is_witness else index_keys.CONFIRMATIONS
     labels = (label, *map(index_keys.ceremony, sorted(commits)))
     return StagedEntry(state=replace(state, cosignatures=tracker, stops=stops), entry=entry, labels=labels)
@@ -550,8 +608,8 @@ def get_ceremony_state(request: str, state: LogState, history: LogHistory) -> Ce
 
 def find_witnessed_status(state: LogState, history: LogHistory) -> StoredEntry | None:
     """Return the newest status entry that enough witnesses have cosigned, or None if there is none."""
-    found = history.find(index_keys.STATUSES, newest=1, before=state.cosignatures.witnessed_status + 1)
-    return found[0] if found else None
+    statuses = history.find(index_keys.STATUSES, newest=1, before=state.cosignatures.witnessed_status + 1)
+    return statuses[0] if statuses else None
 
 
 def outcomes_of(state: LogState, history: LogHistory, *, before: int | None = None) -> tuple[Outcome, ...]:
@@ -563,8 +621,8 @@ def outcome_source_of(state: LogState, history: LogHistory) -> OutcomeSource:
     """Return the current log's outcomes in the form that the kernel needs, without loading them yet."""
 
     def rank(head: str) -> int:
-        found = history.find(index_keys.head(head), newest=1, before=state.size)
-        return max(0, found[0].position - state.first) if found else 0
+        commits = history.find(index_keys.head(head), newest=1, before=state.size)
+        return max(0, commits[0].position - state.first) if commits else 0
 
     return OutcomeSource(load=lambda: outcomes_of(state, history), rank=rank)
 
@@ -625,12 +683,14 @@ def read_snapshot(data: bytes, history: LogHistory) -> LogState:
     snapshot = read_file(data, Snapshot)
     logged = load_policy(history, snapshot.policy)
     policy = logged.policy
+
     first_entries = history.find(index_keys.origin(policy.log.origin))
     require(len(first_entries) == 1 and len(snapshot.edge) == snapshot.size.bit_count(), "format.malformed")
     first = first_entries[0]
     snapshot_end = first.position + snapshot.size
     ceremonies = {digest: load_ceremony(history, digest, before=snapshot_end) for digest in snapshot.open}
     inherited = InheritedOutcomes.of(first)
+
     witness_state = WitnessState(
         policy=policy,
         tree=Frontier(snapshot.size, snapshot.edge),
@@ -641,6 +701,7 @@ def read_snapshot(data: bytes, history: LogHistory) -> LogState:
         head=snapshot.head,
         settled=snapshot.settled_head,
     )
+
     return LogState(
         witness_state=witness_state,
         signed=logged.signed,

@@ -82,9 +82,12 @@ def find_backward(
     history: LogHistory, label: str, *, after: int = -1, before: int | None = None
 ) -> Iterator[StoredEntry]:
     """Yield the entries that have a label and lie between two positions, newest first, reading on demand."""
-    while (found := history.find(label, newest=1, before=before)) and found[0].position > after:
-        yield found[0]
-        before = found[0].position
+    while entries := history.find(label, newest=1, before=before):
+        stored = entries[0]
+        if stored.position <= after:
+            return
+        yield stored
+        before = stored.position
 
 
 class LogStore(LogHistory, Protocol):
@@ -108,6 +111,11 @@ class MemoryStore:
     def find(
         self, label: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        found = self._by_label.get(label, [])
-        end = len(found) if before is None else bisect_left(found, before, key=lambda stored: stored.position)
-        return found[0 if newest is None else max(0, end - newest) : end]
+        entries = self._by_label.get(label, [])
+
+        end = len(entries)
+        if before is not None:
+            end = bisect_left(entries, before, key=lambda stored: stored.position)
+
+        start = 0 if newest is None else max(0, end - newest)
+        return entries[start:end]

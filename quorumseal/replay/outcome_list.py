@@ -92,9 +92,10 @@ def outcome_of(ceremony_state: CeremonyState) -> Outcome:
 def list_outcomes(inherited: InheritedOutcomes, history: LogHistory, before: int) -> tuple[Outcome, ...]:
     """Return the inherited outcomes, followed by the outcomes of this log's commits before a position."""
     revocations = {outcome.commit: outcome for outcome in list_revocations(inherited, history, before, None)}
-    found = history.find(index_keys.COMMITS, before=before)
-    commits = (stored.digest for stored in found if stored.position > inherited.first)
-    return (*inherited.outcomes, *(revocations.get(commit) or Outcome(commit=commit) for commit in commits))
+    entries = history.find(index_keys.COMMITS, before=before)
+    commits = (stored.digest for stored in entries if stored.position > inherited.first)
+    logged = (revocations.get(commit) or Outcome(commit=commit) for commit in commits)
+    return (*inherited.outcomes, *logged)
 
 
 def list_revocations(
@@ -106,19 +107,24 @@ def list_revocations(
         for outcome in inherited.revocations
         if outcome.revocation and product in (None, outcome.revocation.product)
     )
-    found = history.find(index_keys.revocations(product), before=before)
-    new = (_load_outcome(stored, history) for stored in found if stored.position > inherited.first)
+
+    commits = history.find(index_keys.revocations(product), before=before)
+    new = (_load_outcome(stored, history) for stored in commits if stored.position > inherited.first)
     return (*old, *new)
 
 
 def _load_outcome(commit: StoredEntry, history: LogHistory) -> Outcome:
-    outcome = _outcome_cache.get(digest := commit.digest)
-    if outcome is None:
-        request = approved_request(history, commit)
-        # Only the end of a hold depends on the policy, and a year's policies take long to parse.
-        is_hold = request.action is Action.HOLD
-        until = load_ceremony(history, request.digest).ceremony.until if is_hold else None
-        outcome = _outcome_cache[digest] = Outcome(commit=digest, revocation=revocation_of(request, until))
+    if cached := _outcome_cache.get(commit.digest):
+        return cached
+
+    request = approved_request(history, commit)
+    # Only the end of a hold depends on the policy, and a year's policies take long to parse.
+    until = None
+    if request.action is Action.HOLD:
+        until = load_ceremony(history, request.digest).ceremony.until
+
+    outcome = Outcome(commit=commit.digest, revocation=revocation_of(request, until))
+    _outcome_cache[commit.digest] = outcome
     return outcome
 
 

@@ -93,9 +93,9 @@ def read_root(payload: bytes) -> Root:
 
 def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
     """Return the logged policy that has this digest, or raise ``policy.unknown``."""
-    found = history.find(index_keys.policy(digest))
-    require(bool(found), "policy.unknown", policy=digest)
-    return LoggedPolicy.of(found[0])
+    entries = history.find(index_keys.policy(digest))
+    require(bool(entries), "policy.unknown", policy=digest)
+    return LoggedPolicy.of(entries[0])
 
 
 def policy_with_digest(history: LogHistory, digest: str) -> Policy:
@@ -104,7 +104,8 @@ def policy_with_digest(history: LogHistory, digest: str) -> Policy:
     if policy is None:
         if len(_policy_cache) >= MAX_CACHED_POLICIES:
             _policy_cache.clear()
-        policy = _policy_cache[digest] = load_policy(history, digest).policy
+        policy = load_policy(history, digest).policy
+        _policy_cache[digest] = policy
     return policy
 
 
@@ -119,9 +120,9 @@ def policies_changing(history: LogHistory, *subjects: str) -> list[LoggedPolicy]
     A subject is a key ID, the digest of a second key, or an owner's name. Every other policy lists those keys
     as its predecessor did, so the result shows all the ways in which they have ever been listed.
     """
-    found = (stored for subject in subjects for stored in history.find(index_keys.listing(subject)))
-    entries = {stored.position: stored for stored in found}
-    return [LoggedPolicy.of(entries[position]) for position in sorted(entries)]
+    entries = (stored for subject in subjects for stored in history.find(index_keys.listing(subject)))
+    by_position = {stored.position: stored for stored in entries}
+    return [LoggedPolicy.of(by_position[position]) for position in sorted(by_position)]
 
 
 def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:

@@ -59,17 +59,19 @@ def check_delivery_declaration(
     request = ceremony.request
     release = ceremony.release
     signer = declaration.signer
-    require(
-        ceremony.is_committed and request.action.releases,
-        "delivery.not_possible",
-        cause="unapproved",
-        release=release,
-    )
+
+    is_approved_release = ceremony.is_committed and request.action.releases
+    require(is_approved_release, "delivery.not_possible", cause="unapproved", release=release)
+
     targets = published_targets(settings, request.product)
     require(bool(targets), "delivery.not_possible", cause="no_publisher", product=request.product)
+
     if isinstance(declaration, Receipt):
-        is_own = any((target.name, target.publisher) == (declaration.target, signer) for target in targets)
-        require(is_own, "receipt.not_allowed")
+        is_publisher = any(
+            (target.name, target.publisher) == (declaration.target, signer) for target in targets
+        )
+        require(is_publisher, "receipt.not_allowed")
+
         used = sum(receipt.target == declaration.target for receipt in ceremony.declarations(Receipt))
         # An attempt may start only if there is room left for its result and for a withdrawal.
         reserved = 1 + MAX_ATTEMPTS if declaration.outcome is DeliveryOutcome.STARTED else 0
@@ -78,7 +80,9 @@ def check_delivery_declaration(
         require(declaration.policy == policy.digest, "statement.policy")
         may_publish = signer in people_who_may_publish(request, policy)
         require(may_publish, "statement.not_allowed", cause="publish", release=release)
+
         is_recent = at <= request.signed_at + MAX_REQUEST_AGE
         require(is_recent, "delivery.not_possible", cause="too_old", release=release)
+
         used = sum(go_ahead.signer == signer for go_ahead in ceremony.declarations(GoAhead))
         require(used < MAX_GO_AHEADS_PER_SIGNER, "statement.quota", cause="publish", release=release)

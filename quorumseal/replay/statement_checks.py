@@ -5,7 +5,7 @@ from collections.abc import Set
 from datetime import datetime
 from typing import Final
 
-from quorumseal.errors import QuorumsealError, require
+from quorumseal.errors import require
 from quorumseal.kernel.documents import (
     MAX_CLOCK_SKEW,
     MAX_DOCUMENT_BYTES,
@@ -54,9 +54,9 @@ def read_statement(payload: bytes) -> Statement:
 
     An approval's subjects are not checked, because that requires the request that it answers.
     """
-    claimed = tuple(
-        map(Subject.read, FieldReader(read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject"))
-    )
+    fields = FieldReader(read_json(payload, max_bytes=MAX_DOCUMENT_BYTES))
+    claimed = tuple(Subject.read(subject) for subject in fields.objects("subject"))
+
     kinds: dict[type[Statement], tuple[Subject, ...]] = {Approval: claimed}
     kinds |= dict.fromkeys((Request, Rejection, *_DECLARATIONS), NOTHING)
     return read_payload_about(payload, kinds)
@@ -69,9 +69,10 @@ def read_declaration(payload: bytes) -> Declaration:
 
 def open_declaration(envelope: Envelope, policy: Policy) -> tuple[Declaration, Key]:
     """Verify a declaration's signature, and return the declaration and the policy's key that signed it."""
-    signed = policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
-    if not signed:
-        raise QuorumsealError("statement.signature")
+    require(len(envelope.signatures) == 1, "statement.signature")
+    signed = policy.signers_of(envelope)
+    require(bool(signed), "statement.signature")
+
     return read_declaration(envelope.payload), signed[0].key
 
 
@@ -83,12 +84,15 @@ def check_statement(
     is_listed = any(signer.name == name and key in signer.keys for signer in policy.signers)
     require(is_listed, "key.unlisted", signer=name)
     require(key.id not in blocked, "key.blocked", signer=name)
+
     # A compromised approval page can make a passkey sign anything, so passkeys may only approve or reject
     # (C6).
     require(not key.is_passkey or isinstance(statement, Approval | Rejection), "statement.passkey")
+
     # Objections are exempt from the date check, so that a wrong clock cannot prevent a veto.
     is_timely = statement.signed_at <= at + MAX_CLOCK_SKEW or isinstance(statement, Objection)
     require(is_timely, "statement.time", dated=statement.signed_at, now=at)
+
     limit = MAX_REQUEST_BYTES if isinstance(statement, Request) else MAX_STATEMENT_BYTES
     require(len(write_payload(statement)) <= limit, "statement.too_large", limit=limit)
 

@@ -90,7 +90,9 @@ class StopTracker(JsonObject):
 
     def with_policy(self, old: Policy, new: Policy, position: int, at: datetime) -> "StopTracker":
         """Record a policy change. An agent that is new, or has a new key, lacks all earlier stops too."""
-        kept = {cosigner.name for cosigner in {*cosigners_of(old).witnesses} & {*cosigners_of(new).witnesses}}
+        unchanged = set(cosigners_of(old).witnesses) & set(cosigners_of(new).witnesses)
+        kept = {cosigner.name for cosigner in unchanged}
+
         tracker = self.with_stop(new, position, at)
         lagging = (agent if agent.name in kept else replace(agent, position=0) for agent in tracker.lagging)
         witness_change = position if changes_witnesses(old.log, new.log) else self.last_witness_change
@@ -98,31 +100,41 @@ class StopTracker(JsonObject):
 
     def with_cosignature(self, name: str, stop: int) -> "StopTracker":
         """Record that an agent has the stop at the position ``stop``, and all earlier stops."""
-        moved = (
-            replace(agent, position=max(agent.position, stop + 1)) if agent.name == name else agent
-            for agent in self.lagging
-        )
-        return replace(self, lagging=tuple(agent for agent in moved if agent.position <= self.last_stop))
+        lagging = []
+        for agent in self.lagging:
+            if agent.name == name:
+                agent = replace(agent, position=max(agent.position, stop + 1))
+            if agent.position <= self.last_stop:
+                lagging.append(agent)
+        return replace(self, lagging=tuple(lagging))
 
     def find_shortfalls(
         self, position: int, policy: Policy, blocked: Set[str], *, is_policy: bool
     ) -> list[Shortfall]:
         """Return each group that could still act against the stop at a position, under the active policy."""
         stolen = {cosigner.name for cosigner in cosigners_of(policy).witnesses if cosigner.key.id in blocked}
-        tests = [(members, enough, position, stolen) for members, enough in _groups_of(policy)]
+        without_stop = self._lacking(position) | stolen
+        groups = [(members & without_stop, enough) for members, enough in _groups_of(policy)]
+
         if self.last_witness_change:
             # No stop may look confirmed while that change is not, because a branch without it has the old
             # threshold. A key that is blocked must not keep every veto unconfirmed until it is replaced.
-            tests.append((tests[0][0], 1, self.last_witness_change, stolen if is_policy else set()))
+            without_change = self._lacking(self.last_witness_change)
+            if is_policy:
+                without_change |= stolen
+            witnesses = frozenset(witness.name for witness in policy.log.witnesses)
+            groups.append((witnesses & without_change, 1))
+
         shortfalls = []
-        for members, enough, stop, distrusted in tests:
-            lacking = members & (
-                distrusted | {agent.name for agent in self.lagging if agent.position <= stop}
-            )
+        for lacking, enough in groups:
             if len(lacking) >= enough:
                 names = frozenset(map(witness_owner, lacking))
                 shortfalls.append(Shortfall(names=names, needed=len(lacking) - enough + 1))
         return shortfalls
+
+    def _lacking(self, stop: int) -> set[str]:
+        """Return the names of the agents that lack the stop at a position."""
+        return {agent.name for agent in self.lagging if agent.position <= stop}
 
 
 def witness_owner(witness: str) -> str:
@@ -132,7 +144,7 @@ def witness_owner(witness: str) -> str:
 
 def changes_witnesses(old: LogConfig, new: LogConfig) -> bool:
     """Return whether two policies differ in their witnesses, their witnesses' keys, or their threshold."""
-    return ({*old.witnesses}, old.threshold) != ({*new.witnesses}, new.threshold)
+    return set(old.witnesses) != set(new.witnesses) or old.threshold != new.threshold
 
 
 def cosigners_of(policy: Policy) -> LogConfig:
