@@ -56,9 +56,15 @@ def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -
     """
     sizes = {attachment.digest: len(attachment.data) for attachment in attachments}
     require(sizes.keys() <= attachments_of(statement), "attachment.mismatch", cause="unlisted")
+
     total = sum(sizes.values())
     require(total <= MAX_ATTACHED_BYTES, "statement.too_large", cause="attachments", limit=MAX_ATTACHED_BYTES)
-    notes = require_readable(request_notes(statement)) if isinstance(statement, Request) else None
-    evidence = {evidence.attachment for evidence in notes.evidence} - {notes.reason} if notes else set()
+
+    evidence: set[str] = set()
+    if isinstance(statement, Request):
+        notes = require_readable(request_notes(statement))
+        # A reason keeps the smaller limit even if the request also lists it as evidence.
+        evidence = {file.attachment for file in notes.evidence} - {notes.reason}
+
     longest_text = max((size for digest, size in sizes.items() if digest not in evidence), default=0)
     require(longest_text <= MAX_TEXT_BYTES, "statement.too_large", cause="attachments", limit=MAX_TEXT_BYTES)

@@ -30,5 +30,8 @@ def read_duration(text: str) -> timedelta:
 def write_duration(span: timedelta) -> str:
     """Format a duration as ``read_duration`` parses it, using the largest unit that divides it evenly."""
     seconds = int(span.total_seconds())
-    unit = next(unit for unit, size in _SECONDS.items() if seconds % size == 0) if seconds else "s"
+    if not seconds:
+        return "0s"
+
+    unit = next(unit for unit, size in _SECONDS.items() if seconds % size == 0)
     return f"{seconds // _SECONDS[unit]}{unit}"

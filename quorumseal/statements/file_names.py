@@ -46,8 +46,14 @@ def check_names(paths: Sequence[str]) -> None:
     for path in paths:
         for part in path.split("/"):
             _check_part(part, path)
+
     folded = [normalize("NFC", path.casefold()) for path in paths]
-    taken = {directory for path in folded for directory in accumulate(path.split("/")[:-1], "{}/{}".format)}
+    # A file must not have the name of a directory in any of the paths.
+    taken: set[str] = set()
+    for name in folded:
+        directories = name.split("/")[:-1]
+        taken.update(accumulate(directories, "{}/{}".format))
+
     for path, name in zip(paths, folded, strict=True):
         require(name not in taken, "request.file_name", cause="duplicate", name=path)
         taken.add(name)
@@ -57,11 +63,12 @@ def _check_part(part: str, path: str) -> None:
     for character in part:
         if character in _FORBIDDEN or is_invisible(character):
             raise QuorumsealError("request.file_name", cause="character", name=path, character=character)
+
     require(not _MISLEADING.search(part), "request.file_name", cause="ends", name=path)
-    is_portable = len(part.encode()) <= MAX_FILE_NAME_BYTES and normalize("NFC", part) == part
-    require(
-        is_portable and not _WINDOWS_DEVICE.fullmatch(part.lower()),
-        "request.file_name",
-        cause="not_portable",
-        name=path,
+
+    is_portable = (
+        len(part.encode()) <= MAX_FILE_NAME_BYTES
+        and normalize("NFC", part) == part
+        and not _WINDOWS_DEVICE.fullmatch(part.lower())
     )
+    require(is_portable, "request.file_name", cause="not_portable", name=path)

@@ -187,6 +187,7 @@ def read_notes(document: Predicate, kind: type[_Notes], *, if_absent: _Notes) ->
     """Return a document's notes, or ``Unreadable`` if any field is unknown or has an unknown value."""
     if document.notes is None:
         return if_absent
+
     try:
         fields = FieldReader(document.notes, "notes")
         notes = kind.read(fields)
@@ -245,9 +246,11 @@ def attachments_of(statement: Statement) -> frozenset[str]:
             # the unreadable notes as a possible attachment.
             texts = (value for value in (statement.notes or {}).values() if isinstance(value, str))
             digests = [text for text in texts if re.fullmatch("sha256:[0-9a-f]{64}", text)]
+
     match statement:
         case Report():
             digests.append(statement.text)
         case KeyBlock() | Veto():
             digests.append(statement.reason)
-    return frozenset(filter(None, digests))
+
+    return frozenset(digest for digest in digests if digest)

@@ -169,6 +169,7 @@ class Target(JsonObject):
             raise FormatError(
                 f"the location of the target {self.name} must look like 'pypi:NAME URL', without credentials"
             )
+
         if bool(self.files) == (self.staging is not None):
             raise FormatError(f"the target {self.name} needs either files or, for an image, staging")
         if self.staging is not None and not re.fullmatch(
@@ -177,6 +178,7 @@ class Target(JsonObject):
             raise FormatError(
                 f"the target {self.name} needs a staging like HOST/NAME, and a location like oci:HOST/NAME"
             )
+
         if self.publisher is None and self.manual:
             raise FormatError(f"the target {self.name} needs a publisher to use manual")
         if self.tags_start_requests and not str(self.location).startswith("git:"):
@@ -190,14 +192,13 @@ class Target(JsonObject):
         if self.staging is not None:
             staged = (image for image in images_in(request.artifacts) if image.repository == self.staging)
             return {self.staging: tuple(subject for image in staged for subject in image.subjects)}
-        return {
-            pattern: tuple(
-                artifact
-                for artifact in files_in(request.artifacts)
-                if _matches(pattern.replace("{version}", request.version), artifact.name)
-            )
-            for pattern in self.files
-        }
+
+        files = files_in(request.artifacts)
+        by_pattern = {}
+        for pattern in self.files:
+            expanded = pattern.replace("{version}", request.version)
+            by_pattern[pattern] = tuple(file for file in files if _matches(expanded, file.name))
+        return by_pattern
 
 
 def _matches(pattern: str, name: str) -> bool:
@@ -272,8 +273,10 @@ class PolicySettings(JsonObject):
     def check(self) -> None:
         if self.status_url is not None and not re.fullmatch(_STATUS_URL, self.status_url, re.ASCII):
             raise FormatError("status_url must look like https://releases.acme.example/bundles/status.json")
+
         # Receipts identify a target by its name.
-        if len({target.name for target in self.targets or ()}) < len(self.targets or ()):
+        names = [target.name for target in self.targets or ()]
+        if len(set(names)) < len(names):
             raise FormatError("two targets have the same name")
 
     @property
@@ -347,11 +350,15 @@ def published_images(request: Request, policy: Policy) -> list[RequestedImage]:
     """
     tag = request.version.replace("+", "_")  # A tag cannot contain "+".
     targets = [target for target in targets_in(policy) if target.product == request.product]
+
     published = []
     for image in images_in(request.artifacts):
         locations = sorted({str(target.location) for target in targets if target.staging == image.repository})
-        uris = [f"{IMAGE_SCHEME}{location.removeprefix('oci:')}:{tag}" for location in locations]
-        published += [RequestedImage(uri=uri, subjects=image.subjects) for uri in uris or [image.uri]]
+        if not locations:
+            published.append(image)
+        for location in locations:
+            uri = f"{IMAGE_SCHEME}{location.removeprefix('oci:')}:{tag}"
+            published.append(RequestedImage(uri=uri, subjects=image.subjects))
     return published
 
 
@@ -436,4 +443,5 @@ def products_of(policy: Policy) -> frozenset[str]:
 
 def status_url_of(policy: Policy) -> str | None:
     """Return where users download the status file, or None if the policy does not say or is unreadable."""
-    return settings.status_url if isinstance(settings := settings_of(policy), PolicySettings) else None
+    settings = settings_of(policy)
+    return settings.status_url if isinstance(settings, PolicySettings) else None

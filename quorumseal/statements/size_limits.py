@@ -56,7 +56,8 @@ def payload_bytes(data: bytes) -> int:
     A verifier also limits the number of commas and brackets. JSON that has many of them is counted as larger
     than it is, so that a status file within the limit on bytes is within that limit too.
     """
-    return max(base64_bytes(len(data) + 1), _BYTES_PER_VALUE * (sum(map(data.count, b",[{")) + 1))
+    values = data.count(b",") + data.count(b"[") + data.count(b"{") + 1
+    return max(base64_bytes(len(data) + 1), _BYTES_PER_VALUE * values)
 
 
 def outcome_bytes(outcomes: Iterable[Outcome]) -> int:
@@ -74,6 +75,7 @@ def request_bytes(request: Request) -> int:
     """Return how much committing a request adds to the status file."""
     if request.action.releases:
         return RELEASE_BYTES
+
     revocation = Revocation(
         product=request.product,
         version=request.version,
