@@ -124,7 +124,7 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "an unsigned release cannot be approved again": Revert(
-        PlantedBug(version_conflicts._check_release, "is_outdated or ", ""),
+        PlantedBug(version_conflicts._needs_new_approval, "is_outdated or ", ""),
         seed=20,
         failure="Dead end",
     ),

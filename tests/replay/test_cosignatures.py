@@ -10,6 +10,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Witness
 from quorumseal.kernel.status_file import open_status
 from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus
 from quorumseal.rules import bundle_builder
 from quorumseal.rules.bundle_builder import bundle_name, changes_publication, make_status, witnessed_since
 from tests.harness.documents import DAY, HOUR, MINUTE, START
@@ -233,3 +234,41 @@ def test_only_witnesses_revocations_and_policies_change_what_is_published() -> N
     assert is_news(lambda: org.approve(revoking))
     assert is_news(lambda: org.release(action="release", version="2.0", witness=""))  # of unknown kind
     assert is_news(lambda: org.change())
+
+
+def test_one_witness_cannot_reach_the_threshold_by_cosigning_two_statuses() -> None:
+    first = CosignedStatus(witness="acme/alice", status=1, note=2)
+    second = replace(first, status=3, note=4)
+    tracker = CosignatureTracker().with_status_seen(first, 2).with_status_seen(second, 2)
+
+    assert tracker.ahead == (second,)
+    assert not tracker.proving
+
+
+def test_no_witness_lacks_a_status_before_there_is_one() -> None:
+    assert not CosignatureTracker().lacks_status("acme/alice", None)
+
+
+def test_a_new_commit_drops_the_commits_that_can_no_longer_be_witnessed() -> None:
+    org = InMemoryOrg()
+    first = org.ceremony_state_of(org.submit_request()).ceremony
+    second = org.ceremony_state_of(org.submit_request(version="2.0")).ceremony
+
+    tracker = CosignatureTracker().with_commit(1, first, org.now)
+    tracker = tracker.with_commit(2, second, first.request.expires)
+    assert [commit.position for commit in tracker.commits] == [2]
+
+
+def test_a_revocation_is_not_recent_without_a_witnessed_status() -> None:
+    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    org.release()
+    org.release(action="revoke")
+    assert not list(bundle_builder.recent_ceremonies(org.state, org.store, at=org.now))
+
+
+def test_a_change_to_a_waiting_commit_may_change_the_publication() -> None:
+    org = InMemoryOrg(log=witnessed_log(threshold=3))
+    org.release()
+    before = org.state
+    org.cosign_checkpoint("bob")
+    assert changes_publication(before, org.state)

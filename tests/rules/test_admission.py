@@ -7,6 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Statement
+from quorumseal.replay.statement_checks import find_decided_request
 from quorumseal.rules import admission
 from quorumseal.rules.admission import check_admissible
 from quorumseal.statements.notes import Evidence, RequestNotes
@@ -272,3 +273,18 @@ def test_a_statement_with_the_wrong_signer_or_for_an_unknown_request_is_refused(
     org = InMemoryOrg()
     assert attempt(org, org.submit, sign(org.draft("alice"), "rita")) == "statement.signature"
     assert approves(org, org.draft(), "alice") == "ceremony.unknown"
+
+
+def test_a_ceremony_with_many_bytes_accepts_only_approvals_that_add_to_the_quorum(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_SPARE_BYTES", 1)
+    org = InMemoryOrg()
+    asked = org.approve(org.submit_request(), "alice")
+
+    assert approves(org, asked, "bob") == "ceremony.full"
+    assert approves(org, asked, "carol") == OK
+
+
+def test_a_payload_that_is_not_an_object_is_not_a_decision() -> None:
+    assert find_decided_request(b"[]") is None

@@ -14,6 +14,7 @@ from quorumseal.statements.policy_settings import PolicySettings
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rule
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES, ROLES, InMemoryOrg
 from tests.kernel.results import OK, TICK
+from tests.rules.delivery_helpers import INDEX
 from tests.rules.submission_helpers import approves, rejects
 
 
@@ -84,3 +85,12 @@ def test_under_unreadable_settings_a_hold_expires_when_its_rule_says(
     settings = Unreadable(code="policy.unreadable", detail="")
     planned = plan_times(span, "widget", rule("hold", QUORUM, REQUESTER_ROLES), settings, at=START)
     assert planned == (START + deadline, START + 3 * DAY)
+
+
+@pytest.mark.parametrize(("product", "days"), [("widget", 30), ("gadget", 40)])
+def test_the_default_deadline_is_shortened_only_for_a_product_with_a_publisher(
+    product: str, days: int
+) -> None:
+    settings = PolicySettings(deadline=40 * DAY, targets=(INDEX,))
+    deadline, _ = plan_times(None, product, None, settings, at=START)
+    assert deadline == START + days * DAY

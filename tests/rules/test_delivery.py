@@ -7,7 +7,14 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, find_latest_valid, is_latest
+from quorumseal.rules.delivery import (
+    REASONS,
+    DeliveryReason,
+    deliveries_of,
+    find_latest_valid,
+    is_latest,
+    predict_emergency,
+)
 from quorumseal.statements.notes import GoAhead
 from quorumseal.statements.policy_settings import Target
 from tests.harness.agents import branch_of
@@ -27,6 +34,7 @@ from tests.rules.delivery_helpers import (
     release_again,
     report,
     status,
+    with_targets,
 )
 from tests.rules.submission_helpers import attempt
 
@@ -592,3 +600,25 @@ def test_a_failed_withdrawal_counts_even_if_the_log_lost_the_delivery() -> None:
     org.release(action="revoke")
     report(org, request, "not-withdrawn")
     assert status(org, request) == "not-withdrawn"
+
+
+def test_a_delivered_release_counts_as_revoked_from_its_revocation_until_its_withdrawal() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    assert not delivery(org, request).is_revoked
+
+    org.release(action="revoke")
+    assert delivery(org, request).is_revoked
+
+    report(org, request, "withdrawn")
+    assert not delivery(org, request).is_revoked
+
+
+def test_an_emergency_is_predicted_to_wait_if_the_machine_witness_is_blocked() -> None:
+    org = InMemoryOrg(**with_targets(break_glass=True), log=witnessed_log("alice pub"))
+    draft = org.draft(action="break-glass")
+    assert DeliveryReason.WITNESS not in predict_emergency(draft, org.state).values()
+
+    blocked = replace(org.state, blocked=frozenset({key("pub/witness").id}))
+    assert DeliveryReason.WITNESS in predict_emergency(draft, blocked).values()

@@ -7,10 +7,12 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import open_status
+from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.bundle_verification import verify_whole_release
-from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.release_validity import Validity, applicable_revocations, needs_any_of, validity_of
 from tests.harness.documents import DAY, revoked_keys, signer, subject
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
+from tests.harness.keys import key
 from tests.kernel.results import OK, answer
 from tests.rules.submission_helpers import asks, verdict
 
@@ -155,3 +157,23 @@ def test_verifying_without_local_files_detects_a_hold_on_another_version_with_th
     status = open_status(org.status_file(), org.trust)
     assert verify_whole_release(bundle, org.trust, status=None, at=org.now).ceremony.request == twin
     assert answer(verify_whole_release, bundle, org.trust, status=status, at=org.now) == "release.held"
+
+
+def test_only_a_revocation_of_the_same_product_applies_to_a_request() -> None:
+    org = InMemoryOrg()
+    asked = org.release()
+    org.release(action="revoke")
+    release, revocation = outcomes_of(org.state, org.store)
+
+    assert applicable_revocations(asked, [release, revocation], at=org.now) == (revocation,)
+    assert not applicable_revocations(replace(asked, product="gadget"), [revocation], at=org.now)
+
+
+def test_a_commit_depends_on_a_witness_key_only_once_it_is_witnessed() -> None:
+    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    asked = org.release()
+    keys = frozenset({key("alice/witness").id})
+    assert not needs_any_of(org.ceremony_state_of(asked), keys)
+
+    org.cosign_checkpoint("bob")
+    assert needs_any_of(org.ceremony_state_of(asked), keys)

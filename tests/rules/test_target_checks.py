@@ -201,3 +201,10 @@ def test_an_image_in_an_old_bundle_keeps_its_published_name_despite_removed_sett
     request = InMemoryOrg().draft(artifacts=(replace(subject("widget"), uri="oci://ci.example/widget:2.0"),))
     (image,) = published_images(request, replace(POLICY, notes={"turns": [], "targets": [*targets]}))
     assert image.address == "a.example/widget:1.0"
+
+
+def test_an_unapproved_request_does_not_exempt_its_files_from_the_targets() -> None:
+    org = InMemoryOrg()
+    org.submit_request()
+    org.change(**with_targets(WHEELS))
+    assert asks(org) == "request.target_files"

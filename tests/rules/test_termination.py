@@ -5,10 +5,18 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.rules.pending_approvers import invited_approvers
+from quorumseal.rules.pending_approvers import (
+    count_at_best,
+    invited_approvers,
+    possible_reviewers,
+    who_could_veto,
+)
+from quorumseal.rules.termination import find_covering_stop
 from tests.harness.documents import MINUTE, need, subject
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import key
 from tests.kernel.results import OK
 from tests.rules.submission_helpers import approves, org_releasing
 
@@ -101,3 +109,45 @@ def test_a_signer_with_a_blocked_key_stays_a_pending_approver_only_with_another_
 def test_a_requester_who_cancels_is_not_listed_as_an_objector(by: str, objectors: set[str]) -> None:
     org = InMemoryOrg()
     assert org.ceremony_state_of(org.reject(org.submit_request(), by)).objectors == objectors
+
+
+@pytest.mark.parametrize(
+    ("requested", "committed", "is_covered"), [("hold", "revoke", True), ("revoke", "hold", False)]
+)
+def test_a_revocation_covers_a_hold_but_not_the_reverse(
+    requested: str, committed: str, is_covered: bool
+) -> None:
+    org = InMemoryOrg()
+    org.release()
+    asked = org.submit_request("bob", requested)
+    org.release(action=committed)
+
+    covering = find_covering_stop(org.ceremony_state_of(asked), org.store)
+    assert (covering is not None) is is_covered
+
+
+def test_a_later_release_does_not_cover_a_revocation() -> None:
+    org = InMemoryOrg()
+    org.release(action="break-glass")
+    asked = org.submit_request("bob", "revoke")
+    org.release()
+
+    assert find_covering_stop(org.ceremony_state_of(asked), org.store) is None
+
+
+def test_nobody_can_review_veto_or_approve_a_request_without_a_rule() -> None:
+    org = InMemoryOrg()
+    ceremony = org.ceremony_state_of(org.submit_request()).ceremony
+    ceremony = replace(ceremony, request=replace(ceremony.request, product="unknown"))
+
+    assert not possible_reviewers(ceremony, frozenset())
+    assert not who_could_veto(ceremony, frozenset())
+    assert not count_at_best(ceremony, frozenset()).is_approved
+
+
+def test_a_rejection_stays_final_after_its_key_is_blocked() -> None:
+    org = InMemoryOrg()
+    asked = org.reject(org.submit_request(), "bob")
+    state = replace(org.state, blocked=frozenset({key("bob").id}))
+
+    assert invited_approvers(org.ceremony_state_of(asked), state)["engineering"] == ("alice",)

@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
-from quorumseal.statements.attachments import Attachment, check_attachments
+from quorumseal.statements.attachments import MAX_TEXT_BYTES, Attachment, check_attachments
 from quorumseal.statements.notes import (
     DecisionNotes,
     Evidence,
@@ -72,3 +72,13 @@ def test_a_reason_or_evidence_attachment_over_its_size_limit_is_refused(
 
 def test_an_attachment_that_its_statement_does_not_reference_is_refused() -> None:
     assert answer(check_attachments, asking(attached(20)), [attached(21)]) == "attachment.mismatch unlisted"
+
+
+def test_the_text_of_a_report_has_the_limit_for_texts() -> None:
+    def attach(size: int) -> str:
+        text = Attachment(data=bytes(size))
+        report = Report(signer="alice", signed_at=START, request=text.digest, text=text.digest)
+        return answer(check_attachments, report, [text])
+
+    assert attach(MAX_TEXT_BYTES) == OK
+    assert attach(MAX_TEXT_BYTES + 1).startswith("statement.too_large")
