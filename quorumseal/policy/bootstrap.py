@@ -88,8 +88,10 @@ def draft_first_policy(
     signing = {enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key}
     agents = {enrollment.name: enrollment.agent_key for enrollment in with_keys if enrollment.agent_key}
     keyring = Keyring(signing=signing, agents=agents, origin=origin, log_key=log_key)
+
     hybrid = {name for name, (key,) in signing.items() if key.is_hybrid}
-    return draft(_read_first_config(policy_file, hybrid=hybrid, absent=absent), keyring, DraftBase(), at=at)
+    config = _read_first_config(policy_file, hybrid=hybrid, absent=absent)
+    return draft(config, keyring, DraftBase(), at=at)
 
 
 def draft_log_change(
@@ -110,17 +112,24 @@ def draft_log_change(
     policy = state.policy
     settings = require_readable(state.settings)
     is_new_log = origin != policy.log.origin
-    discarded = discarded if is_new_log else frozenset()
-    blocks, seal = (state.blocked | also_blocked or None, state.seal) if is_new_log else (None, None)
+
+    if is_new_log:
+        blocks = state.blocked | also_blocked
+        settings = replace(settings, blocks=blocks or None, seal=state.seal, discarded=discarded or None)
+    else:
+        settings = replace(settings, blocks=None, seal=None, discarded=None)
+
+    expires = policy.expires
+    if expires <= at + MIN_REMAINING_LIFETIME:
+        expires = default_expiry(at)
+
     drafted = replace(
         policy,
         history=policy.lineage,
         seen=state.witness_state.head,
-        expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else default_expiry(at),
+        expires=expires,
         log=replace(policy.log, origin=origin, key=log_key),
-        notes=replace(
-            settings, blocks=blocks, unblocks=None, seal=seal, discarded=discarded or None
-        ).to_json(),
+        notes=replace(settings, unblocks=None).to_json(),
     )
     inherited = outcomes_of(state, history) if is_new_log else ()
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)
@@ -129,6 +138,7 @@ def draft_log_change(
 def preview_first_policy(config: PolicyConfig, *, at: datetime) -> tuple[Root, Policy]:
     """Return the root of trust and the policy that a configuration would create, with placeholder keys."""
     check_policy_config(config, is_first_policy=True)
+
     keyring = Keyring(
         signing={name: (Key(scheme="none", public=name),) for name in config.roles_of},
         agents={name: Key(scheme="none", public=f"agent of {name}") for name in config.roles_of},

@@ -33,16 +33,21 @@ def suggest_policy_config(
     consumers need a recently witnessed status file even when every person's computer is turned off.
     """
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
-    rules = _suggest_rules(frozenset(products), people)
     administrators = suggest_administrators(people)
+
+    rules = _suggest_rules(frozenset(products), people)
     if settings.jobs:
-        rules = replace(rules[0], requesters=frozenset({EVERYONE, JOBS})), *rules[1:]
-    machines = dict.fromkeys(settings.job_machines, frozenset({JOBS}))
+        release_rule, *other_rules = rules
+        release_rule = replace(release_rule, requesters=frozenset({EVERYONE, JOBS}))
+        rules = (release_rule, *other_rules)
+
+    job_machines = dict.fromkeys(settings.job_machines, frozenset({JOBS}))
+    publishers = dict.fromkeys(settings.publishers, frozenset({PUBLISHERS}))
     witnesses = frozenset([*settings.publishers, *people][:MAX_WITNESSES])
     return PolicyConfig(
         organization=organization,
         people=people,
-        machines=machines | dict.fromkeys(settings.publishers, frozenset({PUBLISHERS})),
+        machines=job_machines | publishers,
         root=administrators,
         root_threshold=suggest_root_threshold({name: people[name] for name in administrators}, rules),
         witnesses=None if witnesses == people.keys() else witnesses,
@@ -82,8 +87,11 @@ def suggest_root_threshold(members: Mapping[str, Set[str]], rules: Sequence[Rule
     """
     wanted = max((count_seats(rule.quorum) for rule in rules), default=0)
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
-        wanted = max(wanted, 1 + max(map(len, members_by_role(members).values()), default=0))
-    return max(2, min(wanted, max_default_threshold(len(members)), MAX_THRESHOLD))
+        largest_role = max(map(len, members_by_role(members).values()), default=0)
+        wanted = max(wanted, largest_role + 1)
+
+    capped = min(wanted, max_default_threshold(len(members)), MAX_THRESHOLD)
+    return max(2, capped)
 
 
 def members_by_role(roles_of: Mapping[str, Set[str]]) -> dict[str, list[str]]:
@@ -103,6 +111,7 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         veto=frozenset(),
         waivable=frozenset(),
     )
+
     signers = [
         Signer(name=name, machine=False, roles=roles | {EVERYONE}, keys=()) for name, roles in people.items()
     ]
@@ -113,19 +122,20 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         requester_counts=bool(indispensable_approvers(base, signers)),
         veto=frozenset(requirement.role for requirement in quorum),
     )
-    is_large = len(people) >= MIN_PEOPLE_IN_LARGE_TEAM
-    temporary = replace(base, quorum=_ANY_TWO, duration=DEFAULT_TEMPORARY_DURATION)
-    return (
-        release,
-        base if is_large else replace(base, quorum=_ANY_TWO),
-        replace(
-            temporary,
-            action=Action.BREAK_GLASS,
-            quorum=_suggest_emergency_quorum(people) if is_large else _ANY_TWO,
-            veto=frozenset({EVERYONE}),
-        ),
-        replace(temporary, action=Action.HOLD),
+
+    if len(people) >= MIN_PEOPLE_IN_LARGE_TEAM:
+        revoke = base
+        emergency_quorum = _suggest_emergency_quorum(people)
+    else:
+        revoke = replace(base, quorum=_ANY_TWO)
+        emergency_quorum = _ANY_TWO
+
+    temporary = replace(base, duration=DEFAULT_TEMPORARY_DURATION)
+    break_glass = replace(
+        temporary, action=Action.BREAK_GLASS, quorum=emergency_quorum, veto=frozenset({EVERYONE})
     )
+    hold = replace(temporary, action=Action.HOLD, quorum=_ANY_TWO)
+    return release, revoke, break_glass, hold
 
 
 def _suggest_quorum(

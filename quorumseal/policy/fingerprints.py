@@ -54,6 +54,11 @@ def read_fingerprint(text: str) -> str:
 
     The fingerprint can have any spaces and hyphens, or be in the form that ``ssh-add -l`` prints.
     """
-    if found := re.fullmatch(r"(?i:SHA256):([A-Za-z0-9+/]{43})", bare := without_separators(text)):
-        return "-".join(_digit_groups(b64decode(f"{found[1]}=")[:_FINGERPRINT_BYTES]))
-    return "-".join(re.findall(".{5}", bare)) if re.fullmatch("[0-9]{50}", bare) else text
+    bare = without_separators(text)
+    if ssh_form := re.fullmatch(r"(?i:SHA256):([A-Za-z0-9+/]{43})", bare):
+        digest = b64decode(f"{ssh_form[1]}=")
+        return "-".join(_digit_groups(digest[:_FINGERPRINT_BYTES]))
+
+    if re.fullmatch("[0-9]{50}", bare):
+        return "-".join(re.findall(".{5}", bare))
+    return text

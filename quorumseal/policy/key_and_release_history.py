@@ -67,8 +67,9 @@ class CommitTimes:
         at the first commit entry that has evidence. Cosignatures by the keys in ``distrusted`` are ignored.
         """
         stored = self._stored_before(instant)
-        commits = [*self._history.find(index_keys.COMMITS)]
-        notes = [*self._history.find(index_keys.COSIGNATURES)]
+        commits = list(self._history.find(index_keys.COMMITS))
+        notes = list(self._history.find(index_keys.COSIGNATURES))
+
         seen_by: dict[str, int] = {}  # For each witness, how many entries it had seen before the instant.
         while commits and commits[-1].position >= stored:
             commit = commits[-1]
@@ -77,10 +78,12 @@ class CommitTimes:
                 is_earlier = cosignature.at + _COSIGNATURE_PRECISION <= instant
                 if is_earlier and cosignature.key.id not in distrusted:
                     seen_by[cosignature.witness] = max(size, seen_by.get(cosignature.witness, 0))
+
             witnesses = sum(size > commit.position for size in seen_by.values())
             if witnesses >= self._logs[commit.entry.policy].threshold:
                 break
             commits.pop()
+
         return {commit.entry.digest for commit in commits}
 
     def _open(self, note: StoredEntry) -> tuple[VerifiedCosignature, int]:
@@ -155,6 +158,7 @@ class PolicyContext(Frozen, dict=True):
             # Later votes are ignored, because a thief could use one to date the theft too late.
             end = self.history.find(index_keys.blocked(key_id), newest=1)[0].position
             times = [vote.entry.at for vote, block in blocks if key_id in block.keys and vote.position <= end]
+
             # Votes that expired without support are ignored. They would date a later theft far too early.
             blocked_at[key_id] = min(at for at in times if times[-1] - at < MAX_VOTE_TIME)
         return blocked_at
@@ -162,8 +166,9 @@ class PolicyContext(Frozen, dict=True):
     @cached_property
     def reported_stolen(self) -> frozenset[str]:
         """The blocked keys that a key of the same owner may have reported, possibly in a thief's hands."""
-        own = (block for _, block in all_blocks(self.history) if block.signer == block.owner)
-        return self.carried_blocks | self.state.blocked & {key_id for block in own for key_id in block.keys}
+        self_reports = (block for _, block in all_blocks(self.history) if block.signer == block.owner)
+        reported = {key_id for block in self_reports for key_id in block.keys}
+        return self.carried_blocks | (self.state.blocked & reported)
 
     @cached_property
     def _commit_times(self) -> CommitTimes:
@@ -193,7 +198,9 @@ def find_keys_of(history: LogHistory, name: str) -> dict[str, Key]:
     """Return a signer's current and former keys by ID, except offline keys and keys that changed owners."""
     listings = (listings_of(logged.policy, logged.root) for logged in policies_changing(history, name))
     key_ids = {key.id for listed in listings for _, owner, key in listed if owner == name}
-    owners = find_owners(history, key_ids - offline_key_ids(policies_changing(history, *key_ids)))
+
+    offline = offline_key_ids(policies_changing(history, *key_ids))
+    owners = find_owners(history, key_ids - offline)
     return {key_id: key for key_id, (owner, key) in owners.items() if owner == name}
 
 
@@ -218,8 +225,11 @@ def reuses_second_key(keys: Iterable[Key], context: PolicyContext) -> bool:
     """
     current = {key.id: key.mldsa44 for key in hybrid_keys_of(context.state.policy, context.state.root)}
     changed = {(key.id, key.mldsa44) for key in keys if key.mldsa44 and key.mldsa44 != current.get(key.id)}
-    adopted = policies_changing(context.history, *(subject for pair in changed for subject in pair))
+
+    subjects = [subject for pair in changed for subject in pair]
+    adopted = policies_changing(context.history, *subjects)
     earlier = [key for logged in adopted for key in hybrid_keys_of(logged.policy, logged.root)]
+
     newest = {key.id: key.mldsa44 for key in earlier}
     used = {key.mldsa44 for key in earlier}
     return any(second in used and second != newest.get(key_id) for key_id, second in changed)

@@ -10,14 +10,13 @@ because an administrator could copy it from there instead of asking the owner.
 
 import re
 from collections.abc import Collection, Mapping, Sequence, Set
-from itertools import product
 from typing import cast
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.signers import Key
 from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint, read_fingerprint
 from quorumseal.policy.key_and_release_history import find_owners
-from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_builder import Keyring, keyring_of
 from quorumseal.policy.proposal_review import ProposalReview, new_offline_keys
 from quorumseal.policy.report_types import PolicyChange, PolicyError, change, notice, unsafe
 from quorumseal.replay.log_state import LogState
@@ -35,27 +34,33 @@ class Reply(Frozen, kw_only=False):
     """The verification code of the owner's log. A phone has none, and none is read aloud."""
 
     def __str__(self) -> str:
-        return "/".join(filter(None, (self.name, self.fingerprint, self.code)))
+        return "/".join(part for part in (self.name, self.fingerprint, self.code) if part)
 
 
 def find_reply(text: str) -> Reply | None:
     """Parse ``NAME/FINGERPRINT`` or ``NAME/FINGERPRINT/CODE``, or return None for any other text."""
-    found = re.fullmatch(r"([\w.-]+)/(.+?)(?:/([0-9]+:[0-9\s-]+))?", text.strip(), re.ASCII)
-    if found and re.fullmatch("[0-9]{5}(-[0-9]{5}){9}", digits := read_fingerprint(found[2])):
-        return Reply(found[1], digits, found[3])
-    return None
+    match = re.fullmatch(r"([\w.-]+)/(.+?)(?:/([0-9]+:[0-9\s-]+))?", text.strip(), re.ASCII)
+    if match is None:
+        return None
+
+    name, typed_fingerprint, code = match.groups()
+    digits = read_fingerprint(typed_fingerprint)
+    if not re.fullmatch("[0-9]{5}(-[0-9]{5}){9}", digits):
+        return None
+    return Reply(name, digits, code)
 
 
 def confirmed_among(
     name: str, signing_keys: Collection[Key], agent_key: Key | None, replies: Collection[Reply]
 ) -> set[Key]:
     """Return the keys that this signer's replies cover: a passkey, or a signing key with the agent key."""
-    pairs = product(signing_keys, [agent_key] if agent_key else [])
-    confirmed = (pair for pair in pairs if _has_replied(name, joint_fingerprint(*pair), replies))
-    passkeys = {
-        key for key in signing_keys if key.is_passkey and _has_replied(name, fingerprint(key), replies)
-    }
-    return passkeys.union(*confirmed)
+    confirmed = set()
+    for key in signing_keys:
+        if key.is_passkey and _has_replied(name, fingerprint(key), replies):
+            confirmed.add(key)
+        if agent_key and _has_replied(name, joint_fingerprint(key, agent_key), replies):
+            confirmed |= {key, agent_key}
+    return confirmed
 
 
 def _has_replied(name: str, digits: str, replies: Collection[Reply]) -> bool:
@@ -66,6 +71,7 @@ def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None
     """Reject a proposal unless it lists the keys of each reply under the name in that reply."""
     keyring = keyring_of(proposal.policy)
     administrators = proposal.root.signers if proposal.root else ()
+
     for reply in sorted(replies, key=str):
         in_root = (key for signer in administrators if signer.name == reply.name for key in signer.keys)
         keys = {*keyring.keys_of(reply.name), *in_root}
@@ -92,27 +98,57 @@ def find_unconfirmed_keys(
     """
     old = keyring_of(state.policy)
     new = keyring_of(proposal.policy)
-    suspect = {key.id for key in proposal.policy.revoked_keys} | state.blocked - unblocks_of(proposal.policy)
+    still_blocked = state.blocked - unblocks_of(proposal.policy)
+    suspect = {key.id for key in proposal.policy.revoked_keys} | still_blocked
     offline = new_offline_keys(proposal.root or state.root, proposal.policy, state)
+    offline_owners = {owner for owner, _ in offline}
+
     unconfirmed = {}
-    for name in sorted({*new.signing, *dict(offline)}):
-        signing = new.signing.get(name, ())
-        agent_key = new.agents.get(name)
+    for name in sorted(new.signing.keys() | offline_owners):
+        missing = _added_keys(name, old, new)
+        missing -= confirmed_among(name, new.signing.get(name, ()), new.agents.get(name), replies)
+
         valid = {key for key in old.keys_of(name) if key.id not in suspect and name not in lost}
-        confirmed = confirmed_among(name, signing, agent_key, replies)
-        for enrollment in (enrollment for enrollment in enrollments if enrollment.name == name):
-            # The agent key cannot vouch, because it has no passphrase.
-            if enrollment.voucher != old.agents.get(name) and _is_vouched(enrollment, valid):
-                new_ids = {key.id for key in enrollment.keys} - {key.id for key in old.keys_of(name)}
-                if not find_owners(history, new_ids):
-                    confirmed |= {*signing} & {enrollment.key} | {*enrollment.keys[1:]} & {agent_key}
-        missing = {*signing} - {*old.signing.get(name, ())}
-        missing |= {agent_key} if agent_key and agent_key != old.agents.get(name) else set()
-        own_offline = (key for owner, key in offline if owner == name)
-        unreplied = {key for key in own_offline if not _has_replied(name, fingerprint(key), replies)}
-        if missing := missing - confirmed | unreplied:
+        for enrollment in enrollments:
+            if enrollment.name == name and _can_confirm(enrollment, valid, old, history):
+                missing -= _listed_as_enrolled(enrollment, new)
+
+        # Offline keys are never enrolled, so only a reply can confirm them.
+        for owner, key in offline:
+            if owner == name and not _has_replied(name, fingerprint(key), replies):
+                missing.add(key)
+
+        if missing:
             unconfirmed[name] = missing
     return unconfirmed
+
+
+def _added_keys(name: str, old: Keyring, new: Keyring) -> set[Key]:
+    """Return the keys that a signer gains, or that get another purpose."""
+    added = set(new.signing.get(name, ())) - set(old.signing.get(name, ()))
+    agent_key = new.agents.get(name)
+    if agent_key and agent_key != old.agents.get(name):
+        added.add(agent_key)
+    return added
+
+
+def _can_confirm(enrollment: Enrollment, valid: Set[Key], old: Keyring, history: LogHistory) -> bool:
+    """Return whether a valid signing key vouches for an enrollment whose new keys were never listed."""
+    # The agent key cannot vouch, because it has no passphrase.
+    if enrollment.voucher == old.agents.get(enrollment.name):
+        return False
+    if not _is_vouched(enrollment, valid):
+        return False
+
+    new_ids = {key.id for key in enrollment.keys} - {key.id for key in old.keys_of(enrollment.name)}
+    return not find_owners(history, new_ids)
+
+
+def _listed_as_enrolled(enrollment: Enrollment, keyring: Keyring) -> set[Key]:
+    """Return the enrolled keys that a keyring lists for the purpose that their owner gave them."""
+    as_signing_key = set(keyring.signing.get(enrollment.name, ())) & {enrollment.key}
+    as_agent_key = set(enrollment.keys[1:]) & {keyring.agents.get(enrollment.name)}
+    return as_signing_key | as_agent_key
 
 
 def _is_vouched(enrollment: Enrollment, valid: Set[Key]) -> bool:
@@ -121,10 +157,14 @@ def _is_vouched(enrollment: Enrollment, valid: Set[Key]) -> bool:
     If the signer has or gains a hybrid key, a classical key alone is not enough for an agent's enrollment.
     Otherwise, an attacker who forges classical signatures could enroll hybrid keys of their own.
     """
+    if enrollment.voucher not in valid:
+        return False
+    if enrollment.agent_key is None:
+        return True
+
     has_hybrid_proof = any(key.is_hybrid for key in {enrollment.voucher, *enrollment.keys} & valid)
     involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *valid))
-    is_strong = has_hybrid_proof or not involves_hybrid or enrollment.agent_key is None
-    return enrollment.voucher in valid and is_strong
+    return has_hybrid_proof or not involves_hybrid
 
 
 def check_all_confirmed(unconfirmed: Collection[str], replies: Collection[Reply]) -> None:
@@ -142,14 +182,20 @@ def hide_keys(review: ProposalReview, unconfirmed: Mapping[str, Set[Key]]) -> Pr
     for difference in review.differences:
         if difference.facts.get("key") not in hidden:
             differences.append(difference)
-        elif (hiding := _without_fingerprint(difference)) not in differences:
-            differences.append(hiding)
+            continue
+        redacted = _without_fingerprint(difference)
+        if redacted not in differences:
+            differences.append(redacted)
+
     unknowns = []
     for unknown in review.unknowns:
         if unknown.kind != "confirm_new_keys":
             unknowns.append(unknown)
-        elif names := sorted({*cast("list[str]", unknown.facts["names"])} - unconfirmed.keys()):
+            continue
+        owners = set(cast("list[str]", unknown.facts["names"]))
+        if names := sorted(owners - unconfirmed.keys()):
             unknowns.append(notice("confirm_new_keys", names=names))
+
     return replace(review, differences=tuple(differences), unknowns=tuple(unknowns))
 
 

@@ -68,12 +68,16 @@ def compare_policies(
 
 
 def _unblocked_keys(new: Policy, owners: Owners) -> Iterator[PolicyChange]:
-    keys = (
-        (owners[key_id][0], fingerprint(owners[key_id][1])) if key_id in owners else ("unknown", key_id)
-        for key_id in sorted(unblocks_of(new))
-    )
-    for name, key in sorted(keys):
-        yield change("key_unblocked", name, fingerprint=key, weakens=True)
+    unblocked = []
+    for key_id in unblocks_of(new):
+        if key_id in owners:
+            name, key = owners[key_id]
+            unblocked.append((name, fingerprint(key)))
+        else:
+            unblocked.append(("unknown", key_id))
+
+    for name, identifier in sorted(unblocked):
+        yield change("key_unblocked", name, fingerprint=identifier, weakens=True)
 
 
 def _changed(
@@ -88,6 +92,7 @@ def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     before = {signer.name: replace(signer, keys=()) for signer in old.signers}
     after = {signer.name: replace(signer, keys=()) for signer in new.signers}
     veto_roles = {role for rule in new.rules for role in rule.veto}
+
     for name in sorted(before.keys() | after.keys()):
         if name not in after:
             yield change("signer_removed", name)
@@ -96,33 +101,56 @@ def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
         else:
             was = before[name]
             now = after[name]
-            gained = now.roles - was.roles
-            lost = was.roles - now.roles
-            weakens = was.machine != now.machine or bool(gained or lost & veto_roles)
+            gains_role = bool(now.roles - was.roles)
+            loses_veto = bool((was.roles - now.roles) & veto_roles)
+            weakens = was.machine != now.machine or gains_role or loses_veto
             yield from _changed("signer", was, now, weakens=weakens, about=name)
+
     # A former publisher no longer confirms policies, so no one would notice if it kept following this one.
-    for name in sorted({*publishers_of(old)} - {*publishers_of(new)}):
+    for name in sorted(set(publishers_of(old)) - set(publishers_of(new))):
         yield change("publisher_removed", name, weakens=True)
 
 
 def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
     before = _listed_keys(old)
     after = _listed_keys(new)
-    was, now = ({key.id: key.good_until for key in policy.revoked_keys} for policy in (old, new))
-    # A key whose second key changes keeps its ID, so it is reported as one change instead of two.
-    earlier, later = ({_classical(listed): listed[2] for listed in keys} for keys in (before, after))
-    for name, purpose, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
-        if (same := _classical((name, purpose, key))) in earlier and same in later:
-            if key == later[same]:
-                kind = _SECOND_KEY_CHANGES[earlier[same].is_hybrid, key.is_hybrid]
+    revoked = {key.id for key in new.revoked_keys}
+    yield from _compare_listed_keys(before, after, revoked)
+
+    already_reported = {key.id for _, _, key in before - after}
+    yield from _compare_revocations(old, new, owners, already_reported)
+
+
+def _compare_listed_keys(
+    before: Set[_ListedKey], after: Set[_ListedKey], revoked: Set[str]
+) -> Iterator[PolicyChange]:
+    earlier = {_classical(listed): listed[2] for listed in before}
+    later = {_classical(listed): listed[2] for listed in after}
+    changed = _sorted(before - after) + _sorted(after - before)
+
+    for listed in sorted(changed, key=itemgetter(0)):
+        name, purpose, key = listed
+        classical = _classical(listed)
+        if classical in earlier and classical in later:
+            # A key whose second key changes keeps its ID, so it is reported as one change instead of two.
+            if key == later[classical]:
+                kind = _SECOND_KEY_CHANGES[earlier[classical].is_hybrid, key.is_hybrid]
                 yield change(kind, name, purpose=purpose, key=key, weakens=True)
-        elif (name, purpose, key) not in after:
-            yield change("key_revoked" if key.id in now else "key_removed", name, purpose=purpose, key=key)
+        elif listed not in after:
+            kind = "key_revoked" if key.id in revoked else "key_removed"
+            yield change(kind, name, purpose=purpose, key=key)
         elif purpose == "signing" and key.is_passkey and load_key(key):
             yield change("passkey_added", name, key=key, weakens=True)
         else:
             yield change("key_added", name, purpose=purpose, key=key, weakens=True)
-    already_reported = {key.id for _, _, key in before - after}
+
+
+def _compare_revocations(
+    old: Policy, new: Policy, owners: Owners, already_reported: Set[str]
+) -> Iterator[PolicyChange]:
+    was = {key.id: key.good_until for key in old.revoked_keys}
+    now = {key.id: key.good_until for key in new.revoked_keys}
+
     for key_id in sorted(was.keys() | now.keys()):
         revoked = owners.get(key_id, key_id)
         if key_id not in now:
@@ -134,14 +162,16 @@ def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyCh
 
 
 def _classical(listed: _ListedKey) -> _ListedKey:
-    return listed[0], listed[1], replace(listed[2], mldsa44=None)
+    name, purpose, key = listed
+    return name, purpose, replace(key, mldsa44=None)
 
 
 def _listed_keys(policy: Policy) -> set[_ListedKey]:
     """Return the signers' keys. A witness key is listed separately only if it is not the agent key."""
     agents = {(key.name, "agent", key.key) for key in agent_keys_of(policy)}
     witnesses = {(witness_owner(witness.name), "agent", witness.key) for witness in policy.log.witnesses}
-    return _signing_keys(policy) | agents | {(name, "witness", key) for name, _, key in witnesses - agents}
+    only_witnesses = {(name, "witness", key) for name, _, key in witnesses - agents}
+    return _signing_keys(policy) | agents | only_witnesses
 
 
 def _signing_keys(signer_list: SignerList) -> set[_ListedKey]:
@@ -149,30 +179,42 @@ def _signing_keys(signer_list: SignerList) -> set[_ListedKey]:
 
 
 def _sorted(keys: Set[_ListedKey]) -> list[_ListedKey]:
-    return sorted(keys, key=lambda listed: (listed[0], listed[1] != "signing", fingerprint(listed[2])))
+    def rank(listed: _ListedKey) -> tuple[str, bool, str]:
+        name, purpose, key = listed
+        return name, purpose != "signing", fingerprint(key)
+
+    return sorted(keys, key=rank)
 
 
 def _compare_roots(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[PolicyChange]:
     if new_root == old_root:
         return
     yield from _changed("organization", old_root.organization, new_root.organization, weakens=True)
+
     was = administrators_of(old_root)
     now = administrators_of(new_root)
     if was == now:
         yield change("root_renewed", "root", administrators=now)
     gains = not _memberships(new_root) <= _memberships(old_root)
     yield from _changed("root", was, now, weakens=gains or requires_less(old_root.quorum, new_root.quorum))
+
     # Keys that the policy also gains or loses have already been reported by _compare_keys.
     old_keys = _signing_keys(old_root)
     new_keys = _signing_keys(new_root)
-    was_offline = old_keys - _signing_keys(old)
-    is_offline = new_keys - _signing_keys(new)
-    for name, _, key in _sorted(is_offline - was_offline):
+    old_offline = old_keys - _signing_keys(old)
+    new_offline = new_keys - _signing_keys(new)
+    for name, _, key in _sorted(new_offline - old_offline):
         yield change("root_key_added", "root", name=name, key=key, weakens=True)
+
     # Where offline keys are in use, it is no longer a matter of course that an everyday key joins the root.
-    for name, _, key in _sorted(new_keys - is_offline - (old_keys - was_offline) if was_offline else set()):
-        yield change("everyday_key_in_root", "root", name=name, key=key, weakens=True)
-    for name, _, key in _sorted(old_keys - new_keys - (_signing_keys(old) - _signing_keys(new))):
+    if old_offline:
+        old_everyday = old_keys - old_offline
+        new_everyday = new_keys - new_offline
+        for name, _, key in _sorted(new_everyday - old_everyday):
+            yield change("everyday_key_in_root", "root", name=name, key=key, weakens=True)
+
+    removed_from_policy = _signing_keys(old) - _signing_keys(new)
+    for name, _, key in _sorted(old_keys - new_keys - removed_from_policy):
         if any(signer.name == name for signer in new_root.signers):
             yield change("root_key_removed", "root", name=name, key=key)
 
@@ -183,27 +225,39 @@ def _memberships(root: Root) -> set[tuple[str, str]]:
 
 def requires_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -> bool:
     """Return whether the new quorum drops a role, lowers a threshold, or drops a required check."""
-    now = {requirement.role: requirement for requirement in new}
-    return any(
-        was.role not in now
-        or now[was.role].threshold < was.threshold
-        or not was.checks <= now[was.role].checks
-        for was in old
-    )
+    new_by_role = {requirement.role: requirement for requirement in new}
+    for was in old:
+        now = new_by_role.get(was.role)
+        if now is None:
+            return True
+        if now.threshold < was.threshold or not was.checks <= now.checks:
+            return True
+    return False
 
 
 def _compare_rules(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     """Compare the rules product by product, so that moving a product to a weaker rule is also reported."""
     before = _rules_by_product(old)
     after = _rules_by_product(new)
+
     grouped: dict[tuple[Action, Rule | None, Rule | None], list[str]] = defaultdict(list)
     for action, product in dict.fromkeys([*after, *before]):
-        grouped[action, before.get((action, product)), after.get((action, product))].append(product)
+        was = before.get((action, product))
+        now = after.get((action, product))
+        grouped[action, was, now].append(product)
+
     for (action, was, now), products in grouped.items():
-        if was != now:
-            weakens = is_weaker_rule(action, was, now)
-            kind = "rule_added" if was is None else "rule_removed" if now is None else "rule_changed"
-            yield change(kind, str(action), products=products, old=was, new=now, weakens=weakens)
+        if was == now:
+            continue
+
+        if was is None:
+            kind = "rule_added"
+        elif now is None:
+            kind = "rule_removed"
+        else:
+            kind = "rule_changed"
+        weakens = is_weaker_rule(action, was, now)
+        yield change(kind, str(action), products=products, old=was, new=now, weakens=weakens)
 
 
 def _rules_by_product(policy: Policy) -> dict[tuple[Action, str], Rule]:
@@ -213,12 +267,14 @@ def _rules_by_product(policy: Policy) -> dict[tuple[Action, str], Rule]:
 
 def is_weaker_rule(action: Action, was: Rule | None, now: Rule | None) -> bool:
     """Return whether changing, adding, or removing a rule may allow what was not possible before."""
-    if was is None or now is None:
-        # A new rule grants authority. Removing a revoke or hold rule removes a way to stop a release.
-        return was is None or not action.releases
+    if was is None:
+        return True  # A new rule grants authority.
+    if now is None:
+        return not action.releases  # Removing a revoke or hold rule removes a way to stop a release.
+
     return (
         requires_less(was.quorum, now.quorum)
-        or now.requester_counts > was.requester_counts
+        or (now.requester_counts and not was.requester_counts)
         # Removing a requester role also weakens: a machine that can no longer request may approve (C4).
         or now.requesters != was.requesters
         or not was.veto <= now.veto
@@ -232,13 +288,17 @@ def _compare_logs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     now = new.log
     yield from _changed("log", was.origin, now.origin, weakens=True)
     yield from _changed("log_key", was.key, now.key)
-    before, after = ({witness.name for witness in log.witnesses} for log in (was, now))
+
+    before = {witness.name for witness in was.witnesses}
+    after = {witness.name for witness in now.witnesses}
     weakens = now.threshold < was.threshold or not after <= before
     yield from _changed("witnesses", witnesses_of(old), witnesses_of(new), weakens=weakens)
 
 
 def _compare_release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    before, after = ({listed.key: listed for listed in policy.release_keys} for policy in (old, new))
+    before = {listed.key: listed for listed in old.release_keys}
+    after = {listed.key: listed for listed in new.release_keys}
+
     for key in sorted(before.keys() | after.keys(), key=fingerprint):
         if key not in after:
             yield change("release_key_removed", "release_key", key=key)
@@ -254,14 +314,18 @@ def _compare_settings(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     now = settings_of(new)
     if isinstance(was, PolicySettings) and isinstance(now, PolicySettings):
         yield from _compare_targets(was, now)
-        yield from (*_compare_holders(was, now), *_compare_simple_settings(was, now), *_compare_ci(old, new))
+        yield from _compare_holders(was, now)
+        yield from _compare_simple_settings(was, now)
+        yield from _compare_ci(old, new)
     elif old.notes != new.notes:
         yield change("settings_unreadable", "settings", weakens=True)
 
 
 def _compare_targets(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
     """Compare the targets. Every change is marked, because it alters what an approval causes or covers."""
-    before, after = ({target.name: target for target in settings.targets or ()} for settings in (was, now))
+    before = {target.name: target for target in was.targets or ()}
+    after = {target.name: target for target in now.targets or ()}
+
     for name in sorted(before.keys() | after.keys()):
         if name not in after:
             yield change("target_removed", name, old=before[name], weakens=True)
@@ -274,21 +338,30 @@ def _compare_targets(was: PolicySettings, now: PolicySettings) -> Iterator[Polic
 def _compare_holders(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
     before = was.threshold_keys or ()
     after = now.threshold_keys or ()
-    yield from (change("shares_removed", "holders", names=key.holders) for key in before if key not in after)
-    yield from (change("shares_added", "holders", names=key.holders) for key in after if key not in before)
+
+    for key in before:
+        if key not in after:
+            yield change("shares_removed", "holders", names=key.holders)
+    for key in after:
+        if key not in before:
+            yield change("shares_added", "holders", names=key.holders)
 
 
 def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
     yield from _changed("deadline", was.deadline, now.deadline)
     is_shorter = now.veto_window < was.veto_window
     yield from _changed("veto_window", was.veto_window, now.veto_window, weakens=is_shorter)
+
     for limit in "max_extensions", "report_within", "break_glass_per_quarter":
         old = getattr(was, limit)
         new = getattr(now, limit)
         yield from _changed(limit, old, new, weakens=new > old)
-    old = was.sources or ()
-    new = now.sources or ()
-    yield from _changed("sources", old, new, weakens=not {*old} <= {*new})
+
+    old_sources = was.sources or ()
+    new_sources = now.sources or ()
+    loses_source = not set(old_sources) <= set(new_sources)
+    yield from _changed("sources", old_sources, new_sources, weakens=loses_source)
+
     yield from _changed("status_url", was.status_url or "none", now.status_url or "none", weakens=True)
     yield from _changed("shipped", was.shipped or "none", now.shipped or "none", weakens=True)
     yield from _changed("demo", was.demo, now.demo, weakens=was.demo)
@@ -298,17 +371,25 @@ def _compare_ci(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     """Compare the trusted CI jobs, and the CI provider accounts of the people who may trigger them."""
     was = require_settings(old)
     now = require_settings(new)
-    before, after = (
-        [("job", job) for job in settings.jobs or ()]
-        + [("account", account) for account in settings.accounts or ()]
-        for settings in (was, now)
-    )
-    yield from (change("ci_removed", about, old=item) for about, item in before if (about, item) not in after)
+
+    before = _ci_entries(was)
+    after = _ci_entries(now)
+    for about, item in before:
+        if (about, item) not in after:
+            yield change("ci_removed", about, old=item)
     for about, item in after:
         if (about, item) not in before:
             yield change("ci_added", about, new=item, weakens=True)
-    for name in sorted((was.job_machines - now.job_machines) & {signer.name for signer in new.signers}):
+
+    former_job_machines = was.job_machines - now.job_machines
+    for name in sorted(former_job_machines & {signer.name for signer in new.signers}):
         yield change("token_not_required", name, weakens=True)
+
+
+def _ci_entries(settings: PolicySettings) -> list[tuple[str, PolicyFact]]:
+    jobs = [("job", job) for job in settings.jobs or ()]
+    accounts = [("account", account) for account in settings.accounts or ()]
+    return [*jobs, *accounts]
 
 
 def _compare_unsupported_fields(old_root: Root, new_root: Root) -> Iterator[PolicyChange]:
@@ -319,8 +400,11 @@ def _compare_unsupported_fields(old_root: Root, new_root: Root) -> Iterator[Poli
     """
 
     def unsupported_fields(root: Root) -> object:
-        members = [(signer.name, signer.machine, signer.roles) for signer in root.signers]
-        unusual = [member for member in members if member[1:] != (False, frozenset({ROOT_ROLE}))]
+        unusual = [
+            (signer.name, signer.machine, signer.roles)
+            for signer in root.signers
+            if signer.machine or signer.roles != {ROOT_ROLE}
+        ]
         checks = [required for required in root.quorum if required.checks or required.role != ROOT_ROLE]
         return root.notes, unusual, checks
 

@@ -10,7 +10,7 @@ any name. To prevent it from taking over a signer's identity, an enrollment that
 invitation never replaces working keys, unless the proposer explicitly names that signer.
 """
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -89,39 +89,45 @@ def draft_change(
     """
     state = context.state
     require_readable(state.settings)
+
+    # 1. Remove the keys that are being revoked.
     old = keyring_of(state.policy)
     unblocked = _unblocked_keys(options.unblock, context)
     revoking = _keys_to_revoke(options.revoke, unblocked, old, context)
-    signing = {
-        name: tuple(key for key in keys if key.id not in revoking) for name, keys in old.signing.items()
-    }
+    signing = {name: _without(keys, revoking) for name, keys in old.signing.items()}
     agents = {name: key for name, key in old.agents.items() if key.id not in revoking}
-    losing_all_keys = (name for name in config.roles_of if old.signing.get(name) and not signing[name])
-    without_keys = {*config.without_keys, *losing_all_keys}
+
+    # 2. Add the enrolled keys.
+    without_keys = set(config.without_keys)
     for name in config.roles_of:
-        if old.signing.get(name) and name in config.without_keys:
+        had_keys = bool(old.signing.get(name))
+        if had_keys and name in config.without_keys:
             continue
+
         if enrollment := _choose(name, enrollments, options, old, revoking, context):
-            signing[name] = _with_enrolled(
-                signing.get(name, ()), enrollment, has_lost=_has_lost(name, old, revoking)
-            )
+            has_lost = _has_lost(name, old, revoking)
+            signing[name] = _with_enrolled(signing.get(name, ()), enrollment, has_lost=has_lost)
             if enrollment.agent_key is not None:
                 agents[name] = enrollment.agent_key
             without_keys.discard(name)
-    # An expired policy cannot be adopted, so it is renewed automatically when keys have to be revoked.
-    has_expired = config.expires == state.policy.expires and config.expires <= at and bool(revoking)
-    expires = None if options.renew or has_expired else config.expires
-    release_keys = tuple(key for key in config.release_keys if key.key.id not in revoking)
-    config = replace(config, without_keys=frozenset(without_keys), expires=expires, release_keys=release_keys)
+        elif had_keys and not signing[name]:
+            without_keys.add(name)
+
+    # 3. Update the configuration, and check that it still works.
+    if options.renew or _must_renew(config, revoking, state, at):
+        config = replace(config, expires=None)
+    release_keys = tuple(listed for listed in config.release_keys if listed.key.id not in revoking)
+    config = replace(config, without_keys=frozenset(without_keys), release_keys=release_keys)
     config = _without_offline_keys(config, revoking)
     try:
         check_policy_config(config, is_first_policy=False)
     except PolicyError as error:
         error.revokes_blocked_keys = bool(revoking & state.blocked) and error.code == "policy.unworkable"
         raise
-    keyring = replace(
-        old, signing=signing, agents=agents, revoked=_revoke(revoking, options.since, context, at)
-    )
+
+    # 4. Draft the proposal.
+    revoked = _revoke(revoking, options.since, context, at)
+    keyring = replace(old, signing=signing, agents=agents, revoked=revoked)
     if options.threshold_key:
         keyring = replace(keyring, threshold_keys=(*old.threshold_keys, options.threshold_key))
     base = DraftBase(root=state.root, history=state.policy.lineage, seen=state.witness_state.head)
@@ -130,6 +136,20 @@ def draft_change(
     )
     check_replies_listed(proposal, options.confirmed)
     return proposal
+
+
+def _must_renew(config: PolicyConfig, revoking: Set[str], state: LogState, at: datetime) -> bool:
+    """An expired policy cannot be adopted, so it is renewed automatically when keys have to be revoked."""
+    has_expired = config.expires == state.policy.expires and config.expires <= at
+    return has_expired and bool(revoking)
+
+
+def _without(keys: Iterable[Key], key_ids: Set[str]) -> tuple[Key, ...]:
+    return tuple(key for key in keys if key.id not in key_ids)
+
+
+def _ids(keys: Iterable[Key]) -> set[str]:
+    return {key.id for key in keys}
 
 
 def assumed_theft_time(key_ids: Set[str], context: PolicyContext, *, at: datetime) -> datetime:
@@ -141,9 +161,11 @@ def assumed_theft_time(key_ids: Set[str], context: PolicyContext, *, at: datetim
         PolicyError: The log does not show when one of the keys was blocked. Too early a guess would
             invalidate honest releases, and too late a guess would keep the thief's releases valid.
     """
-    if undated := key_ids & context.carried_blocks - context.offline:
+    if undated := key_ids & (context.carried_blocks - context.offline):
         raise invalid("since_required", owners={context.owners[key_id][0] for key_id in undated})
-    return min((context.blocked_at.get(key_id, at) for key_id in key_ids), default=at) - DEFAULT_THEFT_MARGIN
+
+    noticed_at = min((context.blocked_at.get(key_id, at) for key_id in key_ids), default=at)
+    return noticed_at - DEFAULT_THEFT_MARGIN
 
 
 def is_by_invitation(enrollment: Enrollment, state: LogState) -> bool:
@@ -163,7 +185,11 @@ def select_enrollments(
     """
     named = config.roles_of.keys() - {signer.name for signer in context.state.policy.signers}
     named |= {reply.name for reply in options.confirmed}
-    named |= {context.owners[key][0] for selector in options.revoke for key in _find_keys(selector, context)}
+    for selector in options.revoke:
+        for key_id in _find_keys(selector, context):
+            owner, _ = context.owners[key_id]
+            named.add(owner)
+
     return [enrollment for enrollment in enrollments if enrollment.name in named]
 
 
@@ -173,19 +199,22 @@ def _without_offline_keys(config: PolicyConfig, revoking: Set[str]) -> PolicyCon
     If that administrator stayed, their everyday keys would return to the root of trust. Thieves with two
     laptops could then block the offline keys in order to get there.
     """
-    kept = {
-        name: [key for key in keys if key.id not in revoking] for name, keys in config.offline_keys.items()
-    }
-    offline_keys = {name: tuple(keys) for name, keys in kept.items() if keys}
-    return replace(config, offline_keys=offline_keys, root=config.root - (kept.keys() - offline_keys.keys()))
+    offline_keys = {}
+    administrators = set(config.root)
+    for name, keys in config.offline_keys.items():
+        if kept := _without(keys, revoking):
+            offline_keys[name] = kept
+        else:
+            administrators.discard(name)
+    return replace(config, offline_keys=offline_keys, root=frozenset(administrators))
 
 
 def _find_keys(selector: str, context: PolicyContext) -> set[str]:
     """Return the IDs of all current and former keys that match a signer's name or a fingerprint."""
-    found = {key.id for name, key in context.owners.values() if selector in (name, fingerprint(key))}
-    if not found:
+    key_ids = {key.id for name, key in context.owners.values() if selector in (name, fingerprint(key))}
+    if not key_ids:
         raise invalid("unknown_key", selector=selector)
-    return found
+    return key_ids
 
 
 def _is_name(selector: str, context: PolicyContext) -> bool:
@@ -195,8 +224,10 @@ def _is_name(selector: str, context: PolicyContext) -> bool:
 def _unblocked_keys(selectors: Set[str], context: PolicyContext) -> frozenset[str]:
     unblocked = set[str]()
     for selector in sorted(selectors):
-        if not (blocked := _find_keys(selector, context) & context.state.blocked):
+        blocked = _find_keys(selector, context) & context.state.blocked
+        if not blocked:
             raise invalid("not_blocked", selector=selector)
+
         # If one of a signer's keys reported another as stolen, the report came from either the owner or the
         # thief. The log cannot tell which keys the thief has, so unblocking all of them would be unsafe.
         if blocked & context.reported_stolen and _is_name(selector, context):
@@ -213,20 +244,28 @@ def _keys_to_revoke(
     Revoking any of a signer's everyday keys also revokes their agent key, because the policy cannot tell
     which of them is on the agent's computer. A passkey is never used by an agent, so it does not count.
     """
-    blocked = context.state.blocked - unblocked
     revoking = set[str]()
     for selector in selectors:
-        revoking |= _find_keys(selector, context) - (
-            context.offline if _is_name(selector, context) else set()
-        )
-    if blocked and (undecided := (blocked & context.offline) - revoking):
-        raise invalid("offline_key_blocked", name=context.owners[min(undecided)][0])
+        selected = _find_keys(selector, context)
+        if _is_name(selector, context):
+            selected -= context.offline
+        revoking |= selected
+
+    blocked = context.state.blocked - unblocked
+    if not blocked and not revoking:
+        return frozenset()  # The remaining steps read every policy, which is slow.
+
+    if undecided := (blocked & context.offline) - revoking:
+        owner, _ = context.owners[min(undecided)]
+        raise invalid("offline_key_blocked", name=owner)
     revoking |= blocked
+
     for name, agent in old.agents.items():
         everyday_keys = {key.id for key in old.signing.get(name, ()) if not key.is_passkey}
         if everyday_keys & revoking:
             revoking.add(agent.id)
-    return frozenset(revoking | _earlier_keys(revoking, context) if revoking else ())
+
+    return frozenset(revoking | _earlier_keys(revoking, context))
 
 
 def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
@@ -236,16 +275,16 @@ def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
     time that is too late. Keys that outlived the stolen keys are excluded, because they may belong to the
     replacement laptop. A passkey or offline key is on a separate device, so its theft affects no other key.
     """
-    policy = context.state.policy
     listed_at = context.listed_at
     newest_stolen: dict[str, int] = {}
     for key_id in (stolen & context.owners.keys()) - context.offline:
         name, key = context.owners[key_id]
         if name != RELEASE_KEY and not key.is_passkey:
             newest_stolen[name] = max(listed_at[key_id][-1], newest_stolen.get(name, 0))
+
     affected = ((key_id, name) for key_id, (name, _) in context.owners.items() if name in newest_stolen)
     earlier = {key_id for key_id, name in affected if listed_at[key_id][-1] <= newest_stolen[name]}
-    return earlier - context.offline - listed_keys(policy, context.state.root)
+    return earlier - context.offline - listed_keys(context.state.policy, context.state.root)
 
 
 def _revoke(
@@ -254,8 +293,11 @@ def _revoke(
     """Return the new list of revoked keys. The cutoff of an already revoked key can only move earlier."""
     if not revoking:
         return context.state.policy.revoked_keys
+
+    stolen_at = since or assumed_theft_time(revoking, context, at=at)
+    head = context.head_before(stolen_at, revoking)
+
     good_until = {key.id: key.good_until for key in context.state.policy.revoked_keys}
-    head = context.head_before(since or assumed_theft_time(revoking, context, at=at), revoking)
     for key_id in revoking:
         good_until[key_id] = min(head, good_until.get(key_id, head), key=context.heads.index)
     return tuple(RevokedKey(id=key_id, good_until=cutoff) for key_id, cutoff in good_until.items())
@@ -286,39 +328,75 @@ def _choose(
     pending = [enrollment for enrollment in enrollments if enrollment.name == name and enrollment.key]
     if not pending:
         return None
-    own = {key.id for key in old.keys_of(name)} - revoking
+
+    # 1. Decide how the signer may get new keys.
     former = find_keys_of(context.history, name)
-    mentioned = {key.id for enrollment in pending for key in (*enrollment.keys, enrollment.voucher)}
-    known = find_owners(context.history, mentioned).keys()
     is_named = name in options.new_keys_for or name not in old.signing
-    had_agent = any(not key.is_passkey for key in former.values())
-    has_no_signing_key = bool(former) and not old.signing.get(name)
-    has_no_agent_key = had_agent and name not in old.agents
-    lacks_keys = _has_lost(name, old, revoking) or has_no_signing_key or has_no_agent_key
-    allowed = former.keys() if is_named else own
-    barred = {*revoking, *(key.id for key in old.revoked), *(known - allowed)}
-    hybrid = {key.id for key in old.keys_of(name) if key.is_hybrid and not is_named}
+    may_be_invited = is_named or _lacks_keys(name, old, revoking, former)
+    valid = _ids(old.keys_of(name)) - revoking
+
+    # 2. Bar revoked keys, and keys that were listed before. Only a named signer may return to a former key.
+    mentioned = _ids(key for enrollment in pending for key in (*enrollment.keys, enrollment.voucher))
+    known = find_owners(context.history, mentioned).keys()
+    reusable = former.keys() if is_named else valid
+    barred = {key.id for key in old.revoked} | revoking | (known - reusable)
+
+    # 3. Keep the enrollments that are safe and authorized.
     candidates: dict[tuple[Key, ...], Enrollment] = {}
     for enrollment in pending:
-        is_downgrade = any(key.id in hybrid and not key.is_hybrid for key in enrollment.keys)
-        if is_downgrade or reuses_second_key(enrollment.keys, context):
+        if not is_named and _drops_second_key(enrollment, old):
             continue
-        key_ids = {key.id for key in enrollment.keys}
-        voucher = enrollment.voucher
-        is_vouched = voucher in old.signing.get(name, ()) and voucher.id in own
-        is_invited = voucher.id not in known and (is_named or lacks_keys)
-        is_listed = {*enrollment.keys} <= {*old.keys_of(name)}
-        if (is_vouched or is_invited) and not key_ids & barred and not is_listed:
-            candidates[enrollment.keys] = enrollment
-    replied = (
-        own
-        for own in candidates.values()
-        if confirmed_among(name, own.keys, own.agent_key, options.confirmed)
-    )
-    picked = [*replied] or [*candidates.values()]
-    if len(picked) > 1 and (is_named or lacks_keys):
+        if reuses_second_key(enrollment.keys, context):
+            continue
+        if not _is_authorized(enrollment, old, valid, known, may_be_invited=may_be_invited):
+            continue
+        if _ids(enrollment.keys) & barred:
+            continue
+        if set(enrollment.keys) <= set(old.keys_of(name)):
+            continue  # The policy already lists these keys.
+        candidates[enrollment.keys] = enrollment
+
+    # 4. Never guess between two enrollments.
+    picked = _prefer_replied(list(candidates.values()), options.confirmed)
+    if len(picked) > 1 and may_be_invited:
         raise PolicyError("enrollment.unconfirmed", "several_enrollments", name=name)
     return picked[0] if len(picked) == 1 else None
+
+
+def _lacks_keys(name: str, old: Keyring, revoking: Set[str], former: Mapping[str, Key]) -> bool:
+    """Return whether a signer once had a signing key or an agent key, and is now without it."""
+    if _has_lost(name, old, revoking):
+        return True
+    if former and not old.signing.get(name):
+        return True
+
+    had_agent = any(not key.is_passkey for key in former.values())
+    return had_agent and name not in old.agents
+
+
+def _drops_second_key(enrollment: Enrollment, old: Keyring) -> bool:
+    hybrid = _ids(key for key in old.keys_of(enrollment.name) if key.is_hybrid)
+    classical = _ids(key for key in enrollment.keys if not key.is_hybrid)
+    return bool(hybrid & classical)
+
+
+def _is_authorized(
+    enrollment: Enrollment, old: Keyring, valid: Set[str], known: Set[str], *, may_be_invited: bool
+) -> bool:
+    """Return whether a valid signing key, or an acceptable invitation, vouches for an enrollment."""
+    voucher = enrollment.voucher
+    if voucher in old.signing.get(enrollment.name, ()) and voucher.id in valid:
+        return True
+    return may_be_invited and voucher.id not in known
+
+
+def _prefer_replied(candidates: list[Enrollment], replies: Set[Reply]) -> list[Enrollment]:
+    replied = [
+        enrollment
+        for enrollment in candidates
+        if confirmed_among(enrollment.name, enrollment.keys, enrollment.agent_key, replies)
+    ]
+    return replied or candidates
 
 
 def _with_enrolled(current: tuple[Key, ...], enrollment: Enrollment, *, has_lost: bool) -> tuple[Key, ...]:
@@ -329,12 +407,18 @@ def _with_enrolled(current: tuple[Key, ...], enrollment: Enrollment, *, has_lost
     """
     new = () if enrollment.key is None else (enrollment.key,)
     enrolled = {key.id: key for key in new}
+    is_vouched = enrollment.voucher in current
+    is_enrolled_again = any(key.id in enrolled for key in current)
+
     if enrollment.agent_key is None:  # This enrolls a passkey, which replaces only another passkey.
         keys = (*(key for key in current if not key.is_passkey), *new)
-    elif enrollment.voucher in current and enrollment.is_spare:
+    elif is_vouched and enrollment.is_spare:
         keys = (*current, *new)
-    elif enrollment.voucher in current or any(key.id in enrolled for key in current) or has_lost:
+    elif is_vouched or is_enrolled_again or has_lost:
         keys = (*new, *(key for key in current if key != enrollment.voucher))
     else:
         keys = new
-    return tuple(dict.fromkeys(enrolled.get(key.id, key) for key in keys))[:MAX_KEYS_PER_SIGNER]
+
+    updated = [enrolled.get(key.id, key) for key in keys]
+    distinct = tuple(dict.fromkeys(updated))
+    return distinct[:MAX_KEYS_PER_SIGNER]

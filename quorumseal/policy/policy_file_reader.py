@@ -80,15 +80,25 @@ def _read_config(
     rules = tuple(map(_read_rule, fields.objects("rule")))
     root = _table(fields, "root")
     witnesses = _table(fields, "witnesses")
-    with_keys = {name: roles for name, roles in people.items() if name not in without_keys}
-    usual = current.root & people.keys() if current else suggest_administrators(with_keys, hybrid)
-    members = _names(root, "members", usual)
-    default = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
+
+    if current:
+        default_members = current.root & people.keys()
+    else:
+        with_keys = {name: roles for name, roles in people.items() if name not in without_keys}
+        default_members = suggest_administrators(with_keys, hybrid)
+    members = _names(root, "members", default_members)
+
     if current and members == current.root:
-        default = current.root_threshold
-    kept = {name: keys for name, keys in current.offline_keys.items() if name in members} if current else {}
+        default_threshold = current.root_threshold
+    else:
+        roles_of_members = {name: people.get(name, frozenset()) for name in members}
+        default_threshold = suggest_root_threshold(roles_of_members, rules)
+
     settings = _read_settings(fields)
-    shipped = settings.shipped or (current.settings.shipped if current else None)
+    shipped = settings.shipped
+    if current and not shipped:
+        shipped = current.settings.shipped
+
     release_keys = fields.objects("release_key") if "release_key" in fields else []
     return PolicyConfig(
         organization=organization,
@@ -96,13 +106,13 @@ def _read_config(
         machines=machines,
         without_keys=without_keys,
         root=members,
-        root_threshold=_threshold(root, default, MAX_THRESHOLD),
-        offline_keys=_read_offline_keys(root.object("offline_keys")) if "offline_keys" in root else kept,
+        root_threshold=_threshold(root, default_threshold, MAX_THRESHOLD),
+        offline_keys=_read_or_keep_offline_keys(root, members, current),
         witnesses=_names(witnesses, "members") if "members" in witnesses else None,
         witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
         rules=rules,
         release_keys=tuple(map(_read_release_key, release_keys)),
-        settings=replace(settings, shipped=shipped, demo="demo" in fields and fields.flag("demo")),
+        settings=replace(settings, shipped=shipped, demo=_flag(fields, "demo")),
         expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
     )
 
@@ -116,7 +126,8 @@ def _read_rule(fields: FieldReader) -> Rule:
     action = fields.choice("action", Action)
     quorum = fields.object("quorum")
     checks = _table(fields, "checks")
-    needs = tuple(
+
+    requirements = tuple(
         RoleRequirement(
             role=role,
             threshold=quorum.integer(role, at_least=1, at_most=MAX_THRESHOLD),
@@ -124,24 +135,27 @@ def _read_rule(fields: FieldReader) -> Rule:
         )
         for role in _keys(quorum)
     )
-    if not 1 <= len(needs) <= MAX_ROLES_PER_QUORUM:
+    if not 1 <= len(requirements) <= MAX_ROLES_PER_QUORUM:
         raise FormatError(f"{quorum.where} must name 1 to {MAX_ROLES_PER_QUORUM} roles")
     for role in checks.names():
         if role not in quorum:
             raise FormatError(f"{checks.path(role)}: this role is not in the quorum")
+
     rule = Rule(
         action=action,
         products=_names(fields, "products"),
         requesters=_names(fields, "requesters", {EVERYONE}),
-        requester_counts="requester_counts" in fields and fields.flag("requester_counts"),
-        quorum=needs,
+        requester_counts=_flag(fields, "requester_counts"),
+        quorum=requirements,
         veto=_names(fields, "veto"),
         waivable=_names(fields, "waivable"),
         duration=_read_rule_duration(fields, action),
     )
+
     if not rule.products:
         raise FormatError(f"{fields.path('products')} must name a product")
-    if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
+    needs_two_approvals = action.is_temporary or rule.requester_counts
+    if needs_two_approvals and count_seats(requirements) == 1:
         raise FormatError(f"{quorum.where} must require two approvals, or one person could {action} alone")
     return rule
 
@@ -156,9 +170,20 @@ def _read_release_key(fields: FieldReader) -> ReleaseKey:
 
 def _read_ssh_line(line: str) -> Key:
     with suppress(IndexError, ValueError, InvalidKeyError):
-        if (key := PublicKey.from_ssh(decode_base64(line.split()[1]))).is_plain:
+        key = PublicKey.from_ssh(decode_base64(line.split()[1]))
+        if key.is_plain:
             return Key.of(key)
     raise FormatError("expected an Ed25519 or P-256 public key in the format that ssh-add -L prints")
+
+
+def _read_or_keep_offline_keys(
+    root: FieldReader, members: Set[str], current: PolicyConfig | None
+) -> dict[str, tuple[Key, ...]]:
+    if "offline_keys" in root:
+        return _read_offline_keys(root.object("offline_keys"))
+    if current is None:
+        return {}
+    return {name: keys for name, keys in current.offline_keys.items() if name in members}
 
 
 def _read_offline_keys(table: FieldReader) -> dict[str, tuple[Key, ...]]:
@@ -182,6 +207,7 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
         return DEFAULT_TEMPORARY_DURATION if action.is_temporary else None
     if not action.is_temporary:
         raise FormatError(f"{fields.path('duration')}: only break-glass and hold rules can have a duration")
+
     duration = _parse(fields, "duration", read_duration)
     if not timedelta(0) < duration <= MAX_TEMPORARY_TIME:
         raise fields.invalid_field("duration", f"at most {MAX_TEMPORARY_TIME.days}d")
@@ -197,17 +223,22 @@ def _read_settings(document: FieldReader) -> PolicySettings:
             signed[name] = fields.value(name)
     for name in ("deadline", "veto_window", "report_within"):
         if name in fields:
-            signed[f"{name}_seconds"] = int(_parse(fields, name, read_duration).total_seconds())
+            duration = _parse(fields, name, read_duration)
+            signed[f"{name}_seconds"] = int(duration.total_seconds())
+
     sources = _table(document, "sources")
     if products := sorted(_keys(sources)):
         signed["sources"] = [{"product": name, "repository": sources.text(name)} for name in products]
+
     if jobs := _read_jobs(_table(document, "jobs")):
         signed["jobs"] = jobs
     if accounts := _read_accounts(_table(document, "accounts")):
         signed["accounts"] = accounts
+
     targets = _table(document, "targets")
     if names := sorted(_keys(targets)):
         signed["targets"] = [_read_target(name, targets.object(name)).to_json() for name in names]
+
     return PolicySettings.read(FieldReader(signed, fields.where))
 
 
@@ -222,8 +253,10 @@ def _read_jobs(table: FieldReader) -> list[JsonValue]:
 def _read_target(name: str, fields: FieldReader) -> Target:
     flags = "manual", "break_glass", "tags_start_requests"
     fields.require_known("product", "files", "staging", "location", "publisher", *flags)
+
     given = {setting: fields.value(setting) for setting in fields.names()}
-    target = Target.read(FieldReader({"files": [], "break_glass": True, **given, "name": name}, fields.where))
+    with_defaults = FieldReader({"files": [], "break_glass": True, **given, "name": name}, fields.where)
+    target = Target.read(with_defaults)
     _check_location(target)
 
     # A setting that is false is omitted, so that each target has only one signed form.
@@ -268,6 +301,10 @@ def _read_expiry(text: str) -> datetime:
 
 def _table(fields: FieldReader, name: str) -> FieldReader:
     return fields.object(name) if name in fields else FieldReader({}, fields.path(name))
+
+
+def _flag(fields: FieldReader, name: str) -> bool:
+    return name in fields and fields.flag(name)
 
 
 def _threshold(table: FieldReader, default: int, maximum: int) -> int:

@@ -121,7 +121,14 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
     """
     settings = config.settings
     root = _lines([("members", config.root), ("threshold", config.root_threshold)])
-    offline_keys = "".join(write_offline_keys(*entry) for entry in sorted(config.offline_keys.items()))
+    if omits_root:
+        root = indent(root, "# ")
+
+    if config.witnesses is None:
+        witnesses = '# members = ["alice"]'
+    else:
+        witnesses = f"members = {_toml(config.witnesses)}"
+
     return _FILE.format(
         organization=_toml(config.organization),
         expires=_expires(config.expires),
@@ -129,11 +136,9 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         demo=_DEMO if settings.demo else "",
         people=_lines(sorted(config.people.items())),
         machines=_lines(sorted(config.machines.items())),
-        root=indent(root, "# ") if omits_root else root,
-        offline_keys=f"{'' if offline_keys else '# '}[root.offline_keys]\n{offline_keys}",
-        witnesses='# members = ["alice"]'
-        if config.witnesses is None
-        else f"members = {_toml(config.witnesses)}",
+        root=root,
+        offline_keys=_offline_keys_table(config.offline_keys),
+        witnesses=witnesses,
         witness_threshold=config.witness_threshold,
         rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in config.rules),
         release_keys="".join(map(write_release_key, config.release_keys)),
@@ -141,8 +146,8 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         deadline=_toml(write_duration(settings.deadline)),
         veto_window=_toml(write_duration(settings.veto_window)),
         report_within=_toml(write_duration(settings.report_within)),
-        status_url=_lines([("status_url", settings.status_url)] if settings.status_url else []),
-        shipped=_lines([("shipped", settings.shipped)] if settings.shipped else []),
+        status_url=_optional_line("status_url", settings.status_url),
+        shipped=_optional_line("shipped", settings.shipped),
         sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
         targets="".join(map(_target_table, settings.targets or ())),
@@ -152,7 +157,8 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
 def write_release_key(listed: ReleaseKey) -> str:
     """Return the ``[[release_key]]`` table that lists a release key in ``policy.toml``."""
     key = load_key(listed.key)
-    fields = ("key", key.ssh_line if key and key.is_plain else "unusable"), ("products", listed.products)
+    ssh_line = key.ssh_line if key and key.is_plain else "unusable"
+    fields = [("key", ssh_line), ("products", listed.products)]
     return f"[[release_key]]\n{_lines(fields)}"
 
 
@@ -161,10 +167,22 @@ def write_offline_keys(name: str, keys: Iterable[Key]) -> str:
 
     def text_of(key: Key) -> str:
         loaded = load_key(key)
-        second = f" mldsa44={key.mldsa44}" if key.is_hybrid else ""
-        return loaded.ssh_line + second if loaded else "unusable"
+        if loaded is None:
+            return "unusable"
+        if key.is_hybrid:
+            return f"{loaded.ssh_line} mldsa44={key.mldsa44}"
+        return loaded.ssh_line
 
-    return _lines([(name, [*map(text_of, keys)])])
+    texts = [text_of(key) for key in keys]
+    return _lines([(name, texts)])
+
+
+def _offline_keys_table(offline_keys: Mapping[str, Iterable[Key]]) -> str:
+    if not offline_keys:
+        return "# [root.offline_keys]\n"
+
+    lines = [write_offline_keys(name, keys) for name, keys in sorted(offline_keys.items())]
+    return "[root.offline_keys]\n" + "".join(lines)
 
 
 def _job_tables(settings: PolicySettings) -> Iterator[str]:
@@ -173,8 +191,10 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
         signed = job.to_json()
         del signed["product"]
         yield _lines(signed.items())
+
     for host, accounts in groupby(settings.accounts or (), key=lambda account: account.host):
-        yield f"[accounts.{_toml(host)}]\n{_lines((account.name, account.number) for account in accounts)}"
+        yield f"[accounts.{_toml(host)}]\n"
+        yield _lines((account.name, account.number) for account in accounts)
 
 
 def _target_table(target: Target) -> str:
@@ -187,7 +207,9 @@ def _target_table(target: Target) -> str:
 def _expires(at: datetime | None) -> str:
     if at is None:
         return "# expires = 2030-12-31"
-    return f"expires = {at.date() if at.time() == time() else format_timestamp(at)}"
+    if at.time() == time():
+        return f"expires = {at.date()}"
+    return f"expires = {format_timestamp(at)}"
 
 
 def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
@@ -197,6 +219,7 @@ def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
     yield "requesters", rule.requesters
     yield "requester_counts", rule.requester_counts
     yield "veto", rule.veto
+
     if checks := {requirement.role: requirement.checks for requirement in rule.quorum if requirement.checks}:
         yield "checks", checks
     if rule.waivable:
@@ -207,6 +230,10 @@ def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
 
 def _lines(pairs: Iterable[tuple[str, object]]) -> str:
     return "".join(f"{_pair(name, value)}\n" for name, value in pairs)
+
+
+def _optional_line(name: str, value: str | None) -> str:
+    return _lines([(name, value)]) if value else ""
 
 
 def _pair(name: str, value: object) -> str:

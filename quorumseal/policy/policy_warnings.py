@@ -33,17 +33,22 @@ MAX_COMPARED_ROLES: Final = 32
 
 def find_warnings(root: Root, policy: Policy, *, at: datetime) -> list[PolicyNotice]:
     """Return the warnings about a policy without duplicates, starting with the most serious."""
-    warnings = [
-        *([notice("expires_soon", expires=policy.expires)] if policy.expires - at <= RENEWAL_NOTICE else []),
-        *_administrator_warnings(root, policy),
-        *_rule_warnings(policy),
-        *find_weak_keys(policy),
-        *find_jobs_without_account(policy),
-        *find_unused_roles(root, policy),
-        *_break_glass_warnings(policy),
-    ]
+    warnings = []
+    if policy.expires - at <= RENEWAL_NOTICE:
+        warnings.append(notice("expires_soon", expires=policy.expires))
+
+    if count_seats(root.quorum) == 1:
+        warnings.append(notice("single_administrator"))
+    warnings += _administrator_key_warnings(root, policy)
+    warnings += _administrator_threshold_warnings(root, policy)
+    warnings += _rule_warnings(policy)
+    warnings += find_weak_keys(policy)
+    warnings += find_jobs_without_account(policy)
+    warnings += find_unused_roles(root, policy)
+    warnings += _break_glass_warnings(policy)
     if len(policy.log.witnesses) == policy.log.threshold:
         warnings.append(notice("every_witness_required", names=witnesses_of(policy).names))
+
     return [warning for index, warning in enumerate(warnings) if warning not in warnings[:index]]
 
 
@@ -54,13 +59,16 @@ def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
     administrators, or machine signers that are witnesses.
     """
     used = roles_in(*policy.rules) | {HOLDERS, PUBLISHERS}
-    groups = policy.persons, {signer.name for signer in root.signers}
+    administrators = {signer.name for signer in root.signers}
     machine_witnesses = set(witnesses_of(policy).names) - policy.persons
-    unused = [
-        (role, names)
-        for role, names in members_by_role({signer.name: signer.roles for signer in policy.signers}).items()
-        if not (role in used or set(names) in groups or machine_witnesses.issuperset(names))
-    ]
+    roles_of = {signer.name: signer.roles for signer in policy.signers}
+
+    unused = []
+    for role, names in members_by_role(roles_of).items():
+        is_label = set(names) in (policy.persons, administrators) or machine_witnesses.issuperset(names)
+        if role not in used and not is_label:
+            unused.append((role, names))
+
     for role, names in unused[:MAX_COMPARED_ROLES]:
         if similar := find_suggestion(role, sorted(used)[:MAX_COMPARED_ROLES]):
             yield notice("misspelled_role", role=role, names=names, similar=similar)
@@ -70,30 +78,39 @@ def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
 
 def find_jobs_without_account(policy: Policy) -> Iterator[PolicyNotice]:
     """Warn about each CI job whose requests would all be refused, because no person could have started it."""
-    settings = found if isinstance(found := settings_of(policy), PolicySettings) else PolicySettings()
+    settings = settings_of(policy)
+    if not isinstance(settings, PolicySettings):
+        return
+
+    hosts_with_account = {account.host for account in settings.accounts or ()}
     for job in settings.jobs or ():
-        if all(account.host != job.host for account in settings.accounts or ()):
+        if job.host not in hosts_with_account:
             yield notice("job_without_account", product=job.product, host=job.host)
 
 
-def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
-    threshold = count_seats(root.quorum)
-    members = {signer.name for signer in root.signers}
-    if threshold == 1:
-        yield notice("single_administrator")
+def _administrator_key_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
     offline = offline_keys_of(root, policy)
     necessary = necessary_administrators(root)
     irreplaceable = [admin.name for admin in root.signers if admin.name in necessary and len(admin.keys) == 1]
     if irreplaceable:
         command = "key offline FILE" if offline.keys() & irreplaceable else "key rotate --spare"
         yield notice("no_spare_keys", names=irreplaceable, command=command)
-    if offline and len(members - offline.keys()) >= threshold:
-        yield notice("everyday_keys_administer", names=members - offline.keys())
+
+    with_everyday_keys = {signer.name for signer in root.signers} - offline.keys()
+    if offline and len(with_everyday_keys) >= count_seats(root.quorum):
+        yield notice("everyday_keys_administer", names=with_everyday_keys)
+
+
+def _administrator_threshold_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
+    threshold = count_seats(root.quorum)
+    members = {signer.name for signer in root.signers}
+
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
         roles_of = {signer.name: signer.roles for signer in policy.signers if signer.name in members}
         for role, names in members_by_role(roles_of).items():
             if threshold <= len(names) < len(members):
                 yield notice("one_role_administers", role=role)
+
     largest = max((count_seats(rule.quorum) for rule in policy.rules), default=0)
     if threshold < min(largest, max_default_threshold(len(members))):
         yield notice("low_administrator_threshold", threshold=threshold, approvals=largest)
@@ -108,22 +125,26 @@ def _rule_warnings(policy: Policy) -> Iterator[PolicyNotice]:
             yield notice("requester_needed", names=names, rule=rule)
         elif names := requesters_without_reviewer(rule, with_keys):
             yield notice("reviewer_needed", names=names, rule=rule)
-        elif rule.action is Action.RELEASE and (names := indispensable_approvers(rule, with_keys)):
-            yield notice("indispensable_approvers", names=names, products=rule.products)
+        elif rule.action is Action.RELEASE:
+            if names := indispensable_approvers(rule, with_keys):
+                yield notice("indispensable_approvers", names=names, products=rule.products)
+
     for rule in rules_for(Action.RELEASE, policy.rules):
         if products := {name for name in rule.products if policy.find_rule(Action.REVOKE, name) is None}:
             yield notice("no_revoke_rule", products=products)
 
 
 def _break_glass_warnings(policy: Policy) -> Iterator[PolicyNotice]:
-    for rule in rules_for(Action.BREAK_GLASS, policy.rules):
-        for full in rules_for(Action.RELEASE, policy.rules):
-            if not full.products & rule.products:
+    for emergency in rules_for(Action.BREAK_GLASS, policy.rules):
+        for regular in rules_for(Action.RELEASE, policy.rules):
+            if not regular.products & emergency.products:
                 continue
-            if _people_needed(rule) >= _people_needed(full):
-                yield notice("break_glass_no_easier", approvals=count_seats(rule.quorum))
-            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(full.quorum):
-                yield notice("break_glass_by_one_role", products=rule.products)
+
+            narrows_to_one_role = len(emergency.quorum) == 1 and len(regular.quorum) > 1
+            if _people_needed(emergency) >= _people_needed(regular):
+                yield notice("break_glass_no_easier", approvals=count_seats(emergency.quorum))
+            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and narrows_to_one_role:
+                yield notice("break_glass_by_one_role", products=emergency.products)
 
 
 def _people_needed(rule: Rule) -> int:

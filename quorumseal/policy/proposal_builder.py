@@ -37,7 +37,10 @@ class Keyring(Frozen):
 
     def keys_of(self, name: str) -> tuple[Key, ...]:
         """Return a signer's signing keys, followed by their agent key."""
-        return (*self.signing.get(name, ()), *([self.agents[name]] if name in self.agents else []))
+        signing = self.signing.get(name, ())
+        if name in self.agents:
+            return (*signing, self.agents[name])
+        return signing
 
 
 class DraftBase(Frozen):
@@ -82,8 +85,15 @@ def draft(
     """
     signers = signers_of(config, keyring)
     _check_offline_keys(config, keyring)
+
     root = _draft_root(config, signers, base.root, renews=renews_root)
-    root_payload = None if root is base.root else write_payload(root)
+    if root is base.root:
+        root_payload = None
+        root_digest = root.digest
+    else:
+        root_payload = write_payload(root)
+        root_digest = digest_of(root_payload)
+
     names_with_keys = (signer.name for signer in signers if signer.keys)
     agents = {name: keyring.agents[name] for name in names_with_keys if name in keyring.agents}
     settings = replace(
@@ -95,8 +105,9 @@ def draft(
         unblocks=unblocks or None,
         threshold_keys=_draft_threshold_keys(config, keyring) or None,
     )
+
     policy = Policy(
-        root=root.digest if root_payload is None else digest_of(root_payload),
+        root=root_digest,
         history=base.history,
         seen=base.seen,
         expires=config.expires or default_expiry(at),
@@ -112,19 +123,15 @@ def draft(
 
 def signers_of(config: PolicyConfig, keyring: Keyring) -> tuple[Signer, ...]:
     """Return the signers with their keys. Raise ``PolicyError`` if a signer who needs a key has none."""
-    signers = tuple(
-        Signer(
-            name=name,
-            machine=name in config.machines,
-            roles=roles,
-            keys=() if name in config.without_keys else keyring.signing.get(name, ()),
-        )
-        for name, roles in config.roles_of.items()
-    )
-    for signer in signers:
-        if not signer.keys and signer.name not in config.without_keys:
-            raise invalid("signer_not_joined", name=signer.name)
-    return signers
+    signers = []
+    for name, roles in config.roles_of.items():
+        needs_keys = name not in config.without_keys
+        keys = keyring.signing.get(name, ()) if needs_keys else ()
+        if needs_keys and not keys:
+            raise invalid("signer_not_joined", name=name)
+
+        signers.append(Signer(name=name, machine=name in config.machines, roles=roles, keys=keys))
+    return tuple(signers)
 
 
 def default_expiry(at: datetime) -> datetime:
@@ -135,8 +142,10 @@ def default_expiry(at: datetime) -> datetime:
 def _check_offline_keys(config: PolicyConfig, keyring: Keyring) -> None:
     """Reject an offline key that has another use, because it would then also be on a connected computer."""
     taken = {key.id for name in config.roles_of for key in keyring.keys_of(name)}
-    taken |= {keyring.log_key.id, *(listed.key.id for listed in config.release_keys)}
+    taken.add(keyring.log_key.id)
+    taken |= {listed.key.id for listed in config.release_keys}
     taken |= {revoked.id for revoked in keyring.revoked}
+
     for name, keys in config.offline_keys.items():
         for key in keys:
             if key.id in taken:
@@ -155,9 +164,13 @@ def _draft_root(
         if signer.name in config.root
     )
     quorum = (RoleRequirement(role=ROOT_ROLE, threshold=config.root_threshold, checks=frozenset()),)
-    if current is not None and not renews and (current.signers, current.quorum) == (members, quorum):
-        return current
-    previous = None if current is None else current.digest
+
+    previous = None
+    if current is not None:
+        is_unchanged = current.signers == members and current.quorum == quorum
+        if is_unchanged and not renews:
+            return current
+        previous = current.digest
     return Root(organization=config.organization, previous=previous, signers=members, quorum=quorum)
 
 
@@ -171,7 +184,9 @@ def _draft_log(config: PolicyConfig, keyring: Keyring, agents: Mapping[str, Key]
     named = config.people if config.witnesses is None else config.witnesses
     prefix = f"{config.organization}/"
     witnesses = (Witness(name=prefix + name, key=key) for name, key in agents.items() if name in named)
-    threshold = config.witness_threshold
     return LogConfig(
-        origin=keyring.origin, key=keyring.log_key, witnesses=tuple(witnesses), threshold=threshold
+        origin=keyring.origin,
+        key=keyring.log_key,
+        witnesses=tuple(witnesses),
+        threshold=config.witness_threshold,
     )

@@ -53,16 +53,20 @@ def check_first_policy(
     policy = proposal.policy
     if root is None or root.organization != organization:
         raise unsafe("wrong_organization", organization=organization)
+
     check_valid_successor(proposal, None, MemoryStore())
     keyring = replace(keyring_of(policy), revoked=())
     _check_drafted(proposal, root, keyring, DraftBase(), at=at)
+
     if keyring.keys_of(name) != own:
         raise unsafe("own_keys_differ", name=name)
     for signer in policy.signers:
-        if signer.keys and (
-            len(signer.keys) > 1 or signer.keys[0].is_passkey or signer.name not in keyring.agents
-        ):
+        if not signer.keys:
+            continue
+        has_one_signing_key = len(signer.keys) == 1 and not signer.keys[0].is_passkey
+        if not has_one_signing_key or signer.name not in keyring.agents:
             raise unsafe("unexpected_initial_keys", name=signer.name)
+
     check_expiry(policy, at)
     return root
 
@@ -75,10 +79,13 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     state = context.state
     policy = proposal.policy
     check_valid_successor(proposal, state, context.history)
+
     if is_planned_log(state.policy, policy) or is_retirement(proposal, context):
         check_retirement(proposal, context, at=at)
         check_expiry(policy, at)
         return
+
+    root = proposal.root or state.root
     base = DraftBase(
         root=state.root,
         history=state.policy.lineage,
@@ -88,14 +95,10 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
         discarded=discarded_of(policy),
         seal=require_settings(policy).seal,
     )
-    _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
-    good_until = {key.id: key.good_until for key in policy.revoked_keys}
-    if len(good_until) < len(policy.revoked_keys):
-        raise unsafe("key_revoked_twice")
-    for changed in set(state.policy.revoked_keys) - set(policy.revoked_keys):
-        if good_until.get(changed.id) not in context.heads[: context.heads.index(changed.good_until) + 1]:
-            raise unsafe("revocation_weakened")
-    if reuses_second_key(hybrid_keys_of(policy, proposal.root or state.root), context):
+    _check_drafted(proposal, root, keyring_of(policy), base, at=at)
+
+    _check_revocations(policy, context)
+    if reuses_second_key(hybrid_keys_of(policy, root), context):
         raise unsafe("second_key_reused")
     _check_target_names(policy, context)
     _check_release_keys_not_moved(policy, context)
@@ -105,15 +108,31 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     check_expiry(policy, at)
 
 
+def _check_revocations(policy: Policy, context: PolicyContext) -> None:
+    """Reject a policy that repeats or drops a key's revocation, or that moves its cutoff later."""
+    good_until = {key.id: key.good_until for key in policy.revoked_keys}
+    if len(good_until) < len(policy.revoked_keys):
+        raise unsafe("key_revoked_twice")
+
+    for changed in set(context.state.policy.revoked_keys) - set(policy.revoked_keys):
+        old_cutoff = context.heads.index(changed.good_until)
+        same_or_earlier = context.heads[: old_cutoff + 1]
+        if good_until.get(changed.id) not in same_or_earlier:
+            raise unsafe("revocation_weakened")
+
+
 def _check_target_names(policy: Policy, context: PolicyContext) -> None:
     """Reject a policy in which a target's name has another product or location than it ever had before.
 
     Receipts name only the target, so moving one would hide a revoked release at the old location.
     """
-    places = {target.name: (target.product, target.location) for target in targets_in(policy)}
-    if targets_in(policy) != targets_in(context.state.policy):
-        earlier = (target for logged in all_policies(context.history) for target in targets_in(logged.policy))
-        for old in earlier:
+    targets = targets_in(policy)
+    if targets == targets_in(context.state.policy):
+        return
+
+    places = {target.name: (target.product, target.location) for target in targets}
+    for logged in all_policies(context.history):
+        for old in targets_in(logged.policy):
             if old.name in places and places[old.name] != (old.product, old.location):
                 raise unsafe("target_moved", name=old.name)
 
@@ -125,11 +144,12 @@ def check_sponsored(proposal: Proposal, context: PolicyContext, *, at: datetime)
     must already have been verified. A signature on the new root of trust alone is not sufficient, because
     anyone could combine that root with a different policy.
     """
-    sponsors = sponsors_of(proposal, context.state)
-    if not sponsors and not changes_only_log(proposal, context, at=at):
-        if is_retirement(proposal, context):
-            raise unsafe("new_log_differs")
-        raise unsafe("not_sponsored")
+    if sponsors_of(proposal, context.state) or changes_only_log(proposal, context, at=at):
+        return
+
+    if is_retirement(proposal, context):
+        raise unsafe("new_log_differs")
+    raise unsafe("not_sponsored")
 
 
 def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime) -> bool:
@@ -150,17 +170,26 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
         also_blocked=blocks_of(policy),
         discarded=discarded_of(policy),
     ).policy
+
+    comparable = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires)
+    if comparable != allowed:
+        return False
+
     is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
-    same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
-    is_timely = is_renewed or policy.expires == state.policy.expires
-    is_planned = is_planned_log(state.policy, policy)  # Only an administrator has a reason to propose this.
-    return same and is_timely and not (is_planned or is_retirement(proposal, context))
+    if policy.expires != state.policy.expires and not is_renewed:
+        return False
+
+    if is_planned_log(state.policy, policy):
+        return False  # Only an administrator has a reason to propose this.
+    return not is_retirement(proposal, context)
 
 
 def check_since(proposal: Proposal, context: PolicyContext, since: datetime) -> None:
     """Reject a revocation that keeps releases valid which this signer cannot prove to predate the theft."""
     revoked = () if is_retirement(proposal, context) else proposal.policy.revoked_keys
-    latest = context.heads.index(context.head_before(since, {key.id for key in revoked}))
+    proven_head = context.head_before(since, {key.id for key in revoked})
+    latest = context.heads.index(proven_head)
+
     for key in set(revoked) - set(context.state.policy.revoked_keys):
         if context.heads.index(key.good_until) > latest:
             raise unsafe("revocation_too_late", since=since)
@@ -170,12 +199,15 @@ def _check_drafted(
     proposal: Proposal, root: Root, keyring: Keyring, base: DraftBase, *, at: datetime
 ) -> None:
     """Reject a proposal unless drafting it again from its own ``policy.toml`` produces the same bytes."""
-    config = read_policy_config(write_policy_config(policy_config_of(root, proposal.policy)))
+    policy_file = write_policy_config(policy_config_of(root, proposal.policy))
+    config = read_policy_config(policy_file)
     check_policy_config(config, is_first_policy=base.root is None)
+
     unblocks = unblocks_of(proposal.policy)
     drafted = draft(config, keyring, base, unblocks=unblocks, renews_root=proposal.root is not None, at=at)
     if drafted != replace(proposal, root_signatures=(), policy_signatures=()):
         raise unsafe("hidden_content")
+
     _check_keys(proposal.policy)
 
 
@@ -193,7 +225,8 @@ def _check_release_keys_not_moved(policy: Policy, context: PolicyContext) -> Non
 
 def _check_keys(policy: Policy) -> None:
     """Reject keys that this version cannot load, because no one could confirm whose keys they are."""
-    if any(load_key(key) is None for key in (*policy.keys, *(key.key for key in agent_keys_of(policy)))):
+    agent_keys = [agent.key for agent in agent_keys_of(policy)]
+    if any(load_key(key) is None for key in (*policy.keys, *agent_keys)):
         raise unsafe("unsupported_key")
 
 

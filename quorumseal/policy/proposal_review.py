@@ -25,7 +25,7 @@ from quorumseal.policy.satisfiability import indispensable_approvers, rules_for
 from quorumseal.policy.threshold_keys import find_holder_effects, find_release_key_warnings
 from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import listings_of, load_policy
@@ -71,15 +71,34 @@ def review_change(
     if retires:  # The restated cutoffs of the revoked keys cover the same releases, so they are no change.
         policy = replace(policy, revoked_keys=state.policy.revoked_keys)
     root = proposal.root or state.root
+
     committed_at = _invalidated_releases(policy, context, at)
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
-    absences = [*_warn_of_absences(state.policy, policy)]
-    existing_warnings = find_warnings(state.root, state.policy, at=at)
-    existing_warnings += [replace(absence, kind="indispensable_approvers") for absence in absences]
+
+    warnings: list[PolicyNotice] = []
+    if retires:
+        warnings += describe_retirement(proposal, context)
+    warnings += [notice("version_discarded", release=release) for release in sorted(discarded_of(policy))]
+    if invalidated:
+        warnings.append(notice("releases_invalidated", releases=invalidated))
+    if unproven:
+        warnings.append(notice("releases_unproven", releases=unproven))
+
+    warnings += _warn_of_lost_bundles(policy, context, at)
+    warnings += _warn_of_suspect_keys(policy, context)
+    warnings += _warn_of_keys_added_since_theft(policy, context)
+    warnings += _warn_of_lost_hybrid_keys(root, policy, state)
+    warnings += [notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)]
+    warnings += find_release_key_warnings(state.policy, policy)
+    warnings += _warn_of_new_weak_points(root, policy, state, at)
+
     necessary = necessary_administrators(root)
     leaves_no_spare = not necessary <= necessary_administrators(state.root)
-    changed = {key.id for key in {*state.policy.revoked_keys} ^ {*policy.revoked_keys}}
+    if leaves_no_spare:
+        warnings.append(notice("no_spare_administrator", names=necessary))
+
+    changed = {key.id for key in set(state.policy.revoked_keys) ^ set(policy.revoked_keys)}
     owners = find_owners(context.history, changed | unblocks_of(policy))
     return ProposalReview(
         differences=compare_policies(state.root, state.policy, root, policy, owners),
@@ -88,21 +107,7 @@ def review_change(
             *_log_effects(proposal, context),
             *find_holder_effects(state.policy, policy),
         ),
-        warnings=(
-            *(describe_retirement(proposal, context) if retires else ()),
-            *(notice("version_discarded", release=release) for release in sorted(discarded_of(policy))),
-            *([notice("releases_invalidated", releases=invalidated)] if invalidated else []),
-            *([notice("releases_unproven", releases=unproven)] if unproven else []),
-            *_warn_of_lost_bundles(policy, context, at),
-            *_warn_of_suspect_keys(policy, context),
-            *_warn_of_keys_added_since_theft(policy, context),
-            *_warn_of_lost_hybrid_keys(root, policy, state),
-            *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
-            *find_release_key_warnings(state.policy, policy),
-            *absences,
-            *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
-            *([notice("no_spare_administrator", names=necessary)] if leaves_no_spare else []),
-        ),
+        warnings=tuple(warnings),
         unknowns=tuple(_unknowns(root, policy, state)),
         invalidated=invalidated,
         unproven=unproven,
@@ -138,24 +143,41 @@ def missing_signatures(proposal: Proposal, state: LogState) -> list[SignerThresh
     Administrators whose keys are all blocked, replaced, or removed are named only if too few others remain.
     """
     awaited = set(awaited_signers(proposal, state))
-    documents = [(proposal.root or state.root, proposal.policy_signatures)]
-    if proposal.root is not None:
-        documents.append((state.root, proposal.root_signatures))
-    leaving = {*state.root.keys} - {*(proposal.root or state.root).keys}
-    required = set()
+    new_root = proposal.root or state.root
+    leaving = set(state.root.keys) - set(new_root.keys)
     unusable = state.blocked | {key.id for key in leaving}
-    for root, signatures in documents:
+
+    required = set()
+    for root, signatures in _signatures_by_root(proposal, state):
+        missing = count_seats(root.quorum) - len(signatures)
+        if missing <= 0:
+            continue
+
         unsigned = awaited - _signer_names(root, signatures)
         candidates = [signer for signer in root.signers if signer.name in unsigned]
         able = [signer for signer in candidates if {key.id for key in signer.keys} - unusable]
-        if (missing := count_seats(root.quorum) - len(signatures)) > 0:
-            signers = able if len(able) >= missing else candidates
-            required.add((missing, frozenset(signer.name for signer in signers)))
-    return [
-        SignerThreshold(threshold=missing, names=tuple(sorted(names)))
-        for missing, names in required
-        if not any(more >= missing and fewer <= names for more, fewer in required - {(missing, names)})
-    ]
+        signers = able if len(able) >= missing else candidates
+        required.add((missing, frozenset(signer.name for signer in signers)))
+
+    return _without_implied(required)
+
+
+def _without_implied(required: Set[tuple[int, frozenset[str]]]) -> list[SignerThreshold]:
+    """Drop a requirement if another one needs at least as many signatures from among the same people."""
+    thresholds = []
+    for missing, names in required:
+        others = required - {(missing, names)}
+        is_implied = any(count >= missing and signers <= names for count, signers in others)
+        if not is_implied:
+            thresholds.append(SignerThreshold(threshold=missing, names=tuple(sorted(names))))
+    return thresholds
+
+
+def _signatures_by_root(proposal: Proposal, state: LogState) -> list[tuple[Root, Sequence[Signature]]]:
+    """Return, for each document of a proposal, the root of trust that must sign it and its signatures."""
+    if proposal.root is None:
+        return [(state.root, proposal.policy_signatures)]
+    return [(proposal.root, proposal.policy_signatures), (state.root, proposal.root_signatures)]
 
 
 def _signer_names(root: Root, signatures: Sequence[Signature]) -> set[str]:
@@ -181,25 +203,35 @@ def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[Poli
     """Report the point in the log after which the signatures of each newly revoked key are invalid."""
     for count, owners in sorted(_newly_revoked(policy, context).items()):
         if count == 0:
-            yield notice("revoked_entirely", owners={*owners})
-        for last in _commits_of(context.outcomes[:count], context)[-1:]:
+            yield notice("revoked_entirely", owners=set(owners))
+        else:
+            last = _commits_of(context.outcomes[:count], context)[-1]
             request = load_ceremony(context.history, last.entry.ceremony or "").request
-            yield notice("revoked_after", owners={*owners}, request=request, at=last.entry.at)
+            yield notice("revoked_after", owners=set(owners), request=request, at=last.entry.at)
 
 
 def _invalidated_releases(policy: Policy, context: PolicyContext, at: datetime) -> dict[str, datetime]:
     """Return the releases that a policy would invalidate, with the log's date for each commit entry."""
     state = context.state
     counts = _newly_revoked(policy, context)
-    affected = _commits_of(context.outcomes[min(counts) :], context) if counts else []
+    if not counts:
+        return {}
+
+    affected = _commits_of(context.outcomes[min(counts) :], context)
     new_state = replace(state, witness_state=replace(state.witness_state, policy=policy))
-    return {
-        f"{ceremony.request.product}@{ceremony.request.version}": ceremony.chain[-1].entry.at
-        for ceremony in (load_ceremony(context.history, stored.entry.ceremony or "") for stored in affected)
-        if ceremony.request.action.releases
-        and validity_of(ceremony, new_state, context.history, at=at).condition is Validity.REVOKED_KEY
-        and validity_of(ceremony, state, context.history, at=at).condition is not Validity.REVOKED_KEY
-    }
+
+    def depends_on_revoked_key(ceremony: CeremonyState, log_state: LogState) -> bool:
+        return validity_of(ceremony, log_state, context.history, at=at).condition is Validity.REVOKED_KEY
+
+    committed_at = {}
+    for commit in affected:
+        ceremony = load_ceremony(context.history, commit.entry.ceremony or "")
+        request = ceremony.request
+        if not request.action.releases:
+            continue
+        if depends_on_revoked_key(ceremony, new_state) and not depends_on_revoked_key(ceremony, state):
+            committed_at[f"{request.product}@{request.version}"] = ceremony.chain[-1].entry.at
+    return committed_at
 
 
 def _warn_of_lost_bundles(policy: Policy, context: PolicyContext, at: datetime) -> Iterator[PolicyNotice]:
@@ -216,14 +248,16 @@ def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> I
     """Warn about a victim's remaining keys that a thief could have enrolled by using the stolen key."""
     before = keyring_of(context.state.policy)
     after = keyring_of(policy)
+
     for count, victims in sorted(_newly_revoked(policy, context).items()):
         last_good = [logged.position for logged in _commits_of(context.outcomes[:count], context)[-1:]]
         for name in sorted(after.signing.keys() & victims):
-            joined = min(
-                context.listed_at[key][0] for key, (owner, _) in context.owners.items() if owner == name
-            )
+            key_ids = [key_id for key_id, (owner, _) in context.owners.items() if owner == name]
+            joined = min(context.listed_at[key_id][0] for key_id in key_ids)
+            trusted_until = max([joined, *last_good])
+
             for key in after.keys_of(name):
-                if key in before.keys_of(name) and context.listed_at[key.id][0] > max([joined, *last_good]):
+                if key in before.keys_of(name) and context.listed_at[key.id][0] > trusted_until:
                     yield notice("key_added_since_theft", name=name, key=key)
 
 
@@ -235,8 +269,9 @@ def _warn_of_lost_hybrid_keys(root: Root, policy: Policy, state: LogState) -> It
 
     before = keys_in(state.root, state.policy)
     after = keys_in(root, policy)
-    losing = {name for name, key in before - after if key.is_hybrid}
-    if names := losing & {name for name, key in after - before if not key.is_hybrid}:
+    losing_hybrid = {name for name, key in before - after if key.is_hybrid}
+    gaining_classical = {name for name, key in after - before if not key.is_hybrid}
+    if names := losing_hybrid & gaining_classical:
         yield notice("hybrid_key_lost", names=names)
 
 
@@ -249,22 +284,24 @@ def warn_of_classical_signatures(
     is no warning if every key is hybrid, or if too few administrators have hybrid keys to avoid the others.
     """
     state = context.state
-    root = proposal.root or context.state.root
-    signatures = [(root, proposal.policy_signatures), (state.root, proposal.root_signatures)]
-    for signing_root, on_document in signatures if proposal.root else signatures[:1]:
-        key_ids = {signature.keyid for signature in on_document}
+    for signing_root, signatures in _signatures_by_root(proposal, state):
+        key_ids = {signature.keyid for signature in signatures}
         signed = {key for key in signing_root.keys if key.id in key_ids or key in own_keys}
         hybrid = {key for key in signed if key.is_hybrid}
+
         is_complete = _can_administer(signing_root, signed.__contains__)
         is_avoidable = _can_administer(signing_root, _is_hybrid)
         if is_complete and is_avoidable and not _can_administer(signing_root, hybrid.__contains__):
             yield notice("classical_completion")
             break
+
     # A forger could have inserted the active policy, which hybrid signatures would now endorse (limit 16).
     previous = context.history.find(index_keys.POLICIES, newest=2)[0]
     previous_root = load_policy(context.history, previous.entry.policy).root
-    if _can_administer(root, _is_hybrid) and not open_chain(state.signed, previous_root.digest)[1]:
-        yield notice("classical_predecessor")
+    if _can_administer(proposal.root or state.root, _is_hybrid):
+        is_post_quantum = open_chain(state.signed, previous_root.digest)[1]
+        if not is_post_quantum:
+            yield notice("classical_predecessor")
 
 
 def _is_hybrid(key: Key) -> bool:
@@ -272,7 +309,8 @@ def _is_hybrid(key: Key) -> bool:
 
 
 def _can_administer(root: Root, is_usable: Callable[[Key], bool]) -> bool:
-    return sum(any(map(is_usable, signer.keys)) for signer in root.signers) >= count_seats(root.quorum)
+    able = [signer for signer in root.signers if any(is_usable(key) for key in signer.keys)]
+    return len(able) >= count_seats(root.quorum)
 
 
 def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
@@ -286,11 +324,24 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
 
 def _warn_of_absences(old: Policy, new: Policy) -> Iterator[PolicyNotice]:
     """Say whose absence stops a release after a change of roles, which may be meant to cover a vacation."""
-    roles = {signer.name: signer.roles for signer in old.signers}
-    if any(signer.roles != roles.get(signer.name, signer.roles) for signer in new.signers):
-        for rule in rules_for(Action.RELEASE, new.rules):
-            if names := indispensable_approvers(rule, (signer for signer in new.signers if signer.keys)):
-                yield notice("absence_not_covered", names=names, products=rule.products)
+    old_roles = {signer.name: signer.roles for signer in old.signers}
+    staying = [signer for signer in new.signers if signer.name in old_roles]
+    if all(signer.roles == old_roles[signer.name] for signer in staying):
+        return
+
+    with_keys = [signer for signer in new.signers if signer.keys]
+    for rule in rules_for(Action.RELEASE, new.rules):
+        if names := indispensable_approvers(rule, with_keys):
+            yield notice("absence_not_covered", names=names, products=rule.products)
+
+
+def _warn_of_new_weak_points(root: Root, policy: Policy, state: LogState, at: datetime) -> list[PolicyNotice]:
+    """Return the warnings about absences, and then those that the current policy does not have too."""
+    absences = list(_warn_of_absences(state.policy, policy))
+
+    known = find_warnings(state.root, state.policy, at=at)
+    known += [replace(absence, kind="indispensable_approvers") for absence in absences]
+    return absences + [warning for warning in find_warnings(root, policy, at=at) if warning not in known]
 
 
 def owners_of_unseen_blocks(policy: Policy, context: PolicyContext) -> set[str]:
@@ -310,13 +361,17 @@ def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[Po
     history = context.history
     if owners := owners_of_unseen_blocks(policy, context):
         yield notice("blocks_unseen", owners=owners)
-    if owners := {owner for owner, _ in find_owners(history, unresolved_blocks(policy, state)).values()}:
+
+    unresolved = find_owners(history, unresolved_blocks(policy, state))
+    if owners := {owner for owner, _ in unresolved.values()}:
         yield notice("blocked_keys_not_revoked", owners=owners)
+
     before = keyring_of(state.policy)
     after = keyring_of(policy)
     for name in after.signing:
+        current_ids = {key.id for key in before.keys_of(name)}
         for key in after.keys_of(name):
-            if all(key.id != own.id for own in before.keys_of(name)):
+            if key.id not in current_ids:
                 for former_owner, _ in find_owners(history, {key.id}).values():
                     yield notice("key_reused", name=name, former_owner=former_owner)
 
@@ -331,9 +386,12 @@ def new_offline_keys(root: Root, policy: Policy, state: LogState) -> list[tuple[
 def _unknowns(root: Root, policy: Policy, state: LogState) -> Iterator[PolicyNotice]:
     before = keyring_of(state.policy)
     after = keyring_of(policy)
+
     names = {name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))}
-    if names := names | {name for name, _ in new_offline_keys(root, policy, state)}:
+    names |= {name for name, _ in new_offline_keys(root, policy, state)}
+    if names:
         yield notice("confirm_new_keys", names=sorted(names))
+
     if unblocks_of(policy):
         yield notice("confirm_unblocked_keys")
     if before.log_key != after.log_key:

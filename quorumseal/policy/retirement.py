@@ -44,18 +44,21 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
         PolicyError: A name in ``keep`` is unknown, nothing is selected, or the policy must be renewed first.
     """
     state = context.state
-    history = context.history
     kept = set[str]()
     for name in sorted(keep):
-        if not (commits := history.find(index_keys.released(*name.split("@", 1)))):
+        commits = context.history.find(index_keys.released(*name.split("@", 1)))
+        if not commits:
             raise invalid("keep_unknown", name=name, suggestion=did_you_mean(name, products_of(state.policy)))
         kept.update(stored.entry.digest for stored in commits)
     selected = {digest for digest, stored in context.commits.items() if stored.entry.at < before} - kept
+
     # W5 keeps every outcome since the last policy entry, because no administrator has signed for those yet.
     unsettled = context.outcomes[context.heads.index(state.witness_state.settled) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
         raise PolicyError("policy.renew_first", "renew_first")
-    if not (retired := selected & _retirable(context)):
+
+    retired = selected & _retirable(context)
+    if not retired:
         raise invalid("nothing_to_retire", before=before)
     return retired
 
@@ -63,11 +66,14 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
 def _retirable(context: PolicyContext) -> set[str]:
     """Return the releases and ended holds that precede the last policy entry."""
     witness_state = context.state.witness_state
-    return {
-        outcome.commit
-        for outcome in context.outcomes[: context.heads.index(witness_state.settled)]
-        if not (outcome.revocation and outcome.revocation.is_active_at(witness_state.at))
-    }
+    settled = context.outcomes[: context.heads.index(witness_state.settled)]
+
+    retirable = set()
+    for outcome in settled:
+        is_active_stop = outcome.revocation and outcome.revocation.is_active_at(witness_state.at)
+        if not is_active_stop:
+            retirable.add(outcome.commit)
+    return retirable
 
 
 def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at: datetime) -> Proposal:
@@ -77,10 +83,12 @@ def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at:
         state, context.history, origin=origin, log_key=state.policy.log.key, at=at
     ).policy
     inherited = tuple(outcome for outcome in context.outcomes if outcome.commit not in retired)
+
     # Each old head maps to the new head after the last retained outcome that the old head covered.
     counts = accumulate((outcome.commit not in retired for outcome in context.outcomes), initial=0)
     heads = heads_of(inherited)
     restated = {head: heads[count] for head, count in zip(context.heads, counts, strict=True)}
+
     revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
     policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys)
     return Proposal(policy_payload=write_payload(policy), inherited=inherited)
@@ -100,6 +108,7 @@ def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime
     """Reject a new log unless it only retires releases and ended holds, and possibly renews the policy."""
     policy = proposal.policy
     allowed = draft_new_log(context, _retired_by(proposal, context), origin=policy.log.origin, at=at)
+
     # A new log key means recovery from data loss, which must keep everything that this replica knows.
     if proposal.inherited != allowed.inherited or policy.log.key != allowed.policy.log.key:
         raise unsafe("new_log_differs")
@@ -120,17 +129,29 @@ def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[
     def versions_of(commits: list[Entry]) -> list[str]:
         return [load_ceremony(history, entry.ceremony or "").request.version for entry in reversed(commits)]
 
-    rules = (rule for logged in all_policies(history) for rule in logged.policy.rules)
-    for product in sorted({product for rule in rules for product in rule.products}):
+    for product in sorted(_all_products(context)):
         commits = [stored.entry for stored in history.find(index_keys.released(product))]
-        if entries := [entry for entry in commits if entry.digest in retired]:
-            versions = versions_of(entries[-MAX_NAMED_RELEASES:])
-            versions += [f"{older:,} more"] if (older := len(entries) - len(versions)) else []
-            yield notice(
-                "releases_retired", product=product, count=len(entries), at=entries[-1].at, versions=versions
-            )
-            kept = [entry for entry in commits[: commits.index(entries[-1])] if entry.digest in inherited]
-            if kept:
-                yield notice("older_kept", product=product, versions=versions_of(kept))
-            else:
-                yield notice("no_older_kept", product=product)
+        retiring = [entry for entry in commits if entry.digest in retired]
+        if not retiring:
+            continue
+
+        newest = retiring[-1]
+        versions = versions_of(retiring[-MAX_NAMED_RELEASES:])
+        if unnamed := len(retiring) - len(versions):
+            versions.append(f"{unnamed:,} more")
+        yield notice(
+            "releases_retired", product=product, count=len(retiring), at=newest.at, versions=versions
+        )
+
+        older = commits[: commits.index(newest)]
+        kept = [entry for entry in older if entry.digest in inherited]
+        if kept:
+            yield notice("older_kept", product=product, versions=versions_of(kept))
+        else:
+            yield notice("no_older_kept", product=product)
+
+
+def _all_products(context: PolicyContext) -> set[str]:
+    """Return the products of the current policy and of all earlier ones."""
+    rules = (rule for logged in all_policies(context.history) for rule in logged.policy.rules)
+    return {product for rule in rules for product in rule.products}

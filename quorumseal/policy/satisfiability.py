@@ -48,27 +48,33 @@ def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
 
 def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the people whose requests could never pass, because their own approval would be needed."""
+    if rule.requester_counts:
+        return []
+
     listed = list(signers)
-    requesters = [] if rule.requester_counts else requesters_of(rule, listed)
-    indispensable = indispensable_approvers(rule, listed) if requesters else ()
-    return [name for name in indispensable if name in requesters]
+    requesters = requesters_of(rule, listed)
+    if not requesters:
+        return []
+    return [name for name in indispensable_approvers(rule, listed) if name in requesters]
 
 
 def requesters_without_reviewer(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the people whose requests need a phone, which would have only their own review to rely on."""
+    if rule.action is Action.BREAK_GLASS:  # A passkey never approves one (specification rule C6).
+        return []
+
     listed = list(signers)
     with_agents = [signer for signer in listed if not all(key.is_passkey for key in signer.keys)]
     reviewers = {signer.name for signer in with_agents if not signer.machine and can_approve(signer, rule)}
-    if rule.action is Action.BREAK_GLASS:  # A passkey never approves one (specification rule C6).
-        return []
-    return [
-        name
-        for name in requesters_of(rule, listed)
-        if reviewers <= {name}
-        and not can_reach_quorum(
-            rule, (own for own in with_agents if rule.requester_counts or own.name != name)
-        )
-    ]
+
+    names = []
+    for name in requesters_of(rule, listed):
+        if reviewers - {name}:
+            continue  # Someone else can review the request.
+        approvers = [signer for signer in with_agents if rule.requester_counts or signer.name != name]
+        if not can_reach_quorum(rule, approvers):
+            names.append(name)
+    return names
 
 
 def indispensable_approvers(rule: Rule, signers: Iterable[Signer]) -> list[str]:
@@ -81,11 +87,13 @@ def indispensable_approvers(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     filled = fill_seats(rule.quorum, roles_of)
     if len(filled) < count_seats(rule.quorum):
         return sorted(filled)
+
     # A role has a substitute if one of its members is unassigned, or is assigned to a role with a substitute.
     covered = set[str]()
     for _ in rule.quorum:
         able = [roles for name, roles in roles_of.items() if name not in filled or filled[name] in covered]
         covered = {required.role for required in rule.quorum if any(required.role in roles for roles in able)}
+
     return sorted(name for name, role in filled.items() if role not in covered)
 
 
@@ -106,26 +114,35 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
     and the setup must not have to wait for someone who is away.
     """
     _check_names(config)
+
     with_keys = config.roles_of.keys() - config.without_keys
     if len(config.people.keys() & with_keys) < 2:
         raise unworkable("too_few_people")
-    if (count := len(config.root & (with_keys | config.offline_keys.keys()))) < config.root_threshold:
-        raise unworkable("too_few_administrators", threshold=config.root_threshold, count=count)
-    witnesses = with_keys & (config.people.keys() if config.witnesses is None else config.witnesses)
+
+    administrators = config.root & (with_keys | config.offline_keys.keys())
+    if len(administrators) < config.root_threshold:
+        raise unworkable("too_few_administrators", threshold=config.root_threshold, count=len(administrators))
+
+    named_witnesses = config.people.keys() if config.witnesses is None else config.witnesses
+    witnesses = with_keys & named_witnesses
     if len(witnesses) < config.witness_threshold:
         raise unworkable("too_few_witnesses", threshold=config.witness_threshold, count=len(witnesses))
     if len(witnesses) > MAX_WITNESSES or len(config.roles_of) > MAX_SIGNERS:
         raise invalid("too_many_signers", signers=MAX_SIGNERS, witnesses=MAX_WITNESSES)
+
     if not rules_for(Action.RELEASE, config.rules):
         raise unworkable("no_release_rule")
     for rule in config.rules:
         _check_rule(rule, config)
+
     # The coordinator drafts the first policy, so it could list its own key as someone's offline key.
     if is_first_policy and config.offline_keys:
         raise invalid("offline_key_in_first_policy")
     if is_first_policy and config.settings.shipped:  # The initial signers would not see the list's content.
         raise invalid("shipped_in_first_policy")
+
     _check_release_keys(config, is_first_policy=is_first_policy)
+    _check_accounts(config)
     _check_jobs(config)
     _check_targets(config)
 
@@ -139,6 +156,7 @@ def _check_targets(config: PolicyConfig) -> None:
     """
     released = {product for rule in rules_for(Action.RELEASE, config.rules) for product in rule.products}
     publishers = {name: roles for name, roles in config.machines.items() if PUBLISHERS in roles}
+
     for target in config.settings.targets or ():
         _check_known(f"[targets.{target.name}]", [target.product], released, "product")
         # Patterns match only files, so the monitor would report every approved image as an attack.
@@ -146,10 +164,22 @@ def _check_targets(config: PolicyConfig) -> None:
             raise invalid("image_without_staging", name=target.name)
         if target.publisher is not None and target.publisher not in publishers:
             raise invalid("not_a_publisher", name=target.publisher)
+
     barred = roles_in(*config.rules)
     for name, roles in publishers.items():
         if extra_roles := roles & barred:
             raise invalid("publisher_too_powerful", name=name, role=min(extra_roles))
+
+
+def _check_accounts(config: PolicyConfig) -> None:
+    """Check that each CI account belongs to exactly one person."""
+    accounts = config.settings.accounts or ()
+    _check_known("[accounts]", [account.name for account in accounts], config.people.keys(), "person")
+
+    counts = Counter((account.host, account.number) for account in accounts)
+    for (host, number), count in counts.items():
+        if count > 1:
+            raise invalid("duplicate_account", count=count, number=number, host=host)
 
 
 def _check_jobs(config: PolicyConfig) -> None:
@@ -158,23 +188,24 @@ def _check_jobs(config: PolicyConfig) -> None:
     The coordinator holds the key of a CI job's machine signer, so the coordinator would gain any other
     authority that the signer has.
     """
-    accounts = config.settings.accounts or ()
-    _check_known("[accounts]", [account.name for account in accounts], config.people.keys(), "person")
-    for (host, number), count in Counter((account.host, account.number) for account in accounts).items():
-        if count > 1:
-            raise invalid("duplicate_account", count=count, number=number, host=host)
     releases = rules_for(Action.RELEASE, config.rules)
-    barred = {role for rule in config.rules for role in rule.veto}
-    barred |= {requirement.role for rule in config.rules for requirement in rule.quorum}
-    barred |= {role for rule in config.rules if rule not in releases for role in rule.requesters}
+    barred = set[str]()
+    for rule in config.rules:
+        barred |= rule.veto
+        barred |= {requirement.role for requirement in rule.quorum}
+        if rule.action is not Action.RELEASE:
+            barred |= rule.requesters
+
     for job in config.settings.jobs or ():
         _check_known(f"[jobs.{job.product}]", [job.machine], config.machines.keys(), "machine")
         roles = config.machines[job.machine]
-        if not any(job.product in rule.products and roles & rule.requesters for rule in releases):
+        requestable = [rule for rule in releases if roles & rule.requesters]
+
+        if not any(job.product in rule.products for rule in requestable):
             raise invalid("ci_machine_cannot_request", machine=job.machine, product=job.product)
         if extra_roles := roles & barred:
             raise invalid("ci_machine_too_powerful", machine=job.machine, role=min(extra_roles))
-        if any(roles & rule.requesters and count_seats(rule.quorum) == 1 for rule in releases):
+        if any(count_seats(rule.quorum) == 1 for rule in requestable):
             raise invalid("ci_release_by_one_person", machine=job.machine)
         if job.machine in (config.witnesses or ()):
             raise invalid("ci_machine_is_witness", machine=job.machine)
@@ -189,6 +220,7 @@ def _check_release_keys(config: PolicyConfig, *, is_first_policy: bool) -> None:
     """
     if is_first_policy and config.release_keys:
         raise invalid("release_key_in_first_policy")
+
     released = {product for rule in rules_for(Action.RELEASE, config.rules) for product in rule.products}
     named = Counter(product for key in config.release_keys for product in sorted(key.products))
     for product, count in named.items():
@@ -196,8 +228,10 @@ def _check_release_keys(config: PolicyConfig, *, is_first_policy: bool) -> None:
             raise invalid("release_key_unknown_product", product=product)
         if count > 1:
             raise invalid("duplicate_release_key", count=count, product=product)
-    if shared := [key.products for key in config.release_keys if len(key.products) > 1]:
-        raise invalid("shared_release_key", products=shared[0])
+
+    for key in config.release_keys:
+        if len(key.products) > 1:
+            raise invalid("shared_release_key", products=key.products)
 
 
 def _check_names(config: PolicyConfig) -> None:
@@ -207,6 +241,7 @@ def _check_names(config: PolicyConfig) -> None:
     _check_known("[root.offline_keys]", config.offline_keys, config.root, "administrator")
     _check_known("without_keys", config.without_keys, config.roles_of.keys(), "person")
     _check_known("[witnesses]", config.witnesses or (), config.roles_of.keys(), "person or machine")
+
     roles = {EVERYONE}.union(*config.roles_of.values())
     if ANYBODY in roles:
         raise invalid("reserved_role", role=ANYBODY)
@@ -214,9 +249,11 @@ def _check_names(config: PolicyConfig) -> None:
         if unknown := roles_in(rule) - roles:
             role = min(unknown)
             raise invalid("unknown_role_in_rule", rule=rule, role=role, suggestion=did_you_mean(role, roles))
+
     products = {product for rule in config.rules for product in rule.products}
     source_products = [source.product for source in config.settings.sources or ()]
     _check_known("[sources]", source_products, products, "product")
+
     counts = Counter((rule.action, product) for rule in config.rules for product in sorted(rule.products))
     for (action, product), count in counts.items():
         if count > 1:
@@ -226,7 +263,7 @@ def _check_names(config: PolicyConfig) -> None:
 def _check_known(setting: str, names: Iterable[str], known: Set[str], expected: str) -> None:
     if unknown := set(names) - known:
         name = min(unknown)
-        suggestion = did_you_mean(min(unknown), known)
+        suggestion = did_you_mean(name, known)
         raise invalid("unknown_name", setting=setting, name=name, expected=expected, suggestion=suggestion)
 
 
@@ -236,6 +273,7 @@ def _check_rule(rule: Rule, config: PolicyConfig) -> None:
         Signer(name=name, machine=name in config.machines, roles=roles, keys=())
         for name, roles in config.roles_of.items()
     ]
+
     requesters = requesters_of(rule, signers)
     if not requesters:
         raise unworkable("no_requester", rule=rule)

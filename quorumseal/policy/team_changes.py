@@ -20,7 +20,13 @@ from quorumseal.policy.policy_config import (
 )
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.report_types import invalid, unworkable
-from quorumseal.statements.policy_settings import EVERYONE, PUBLISHERS, CiAccount, agent_keys_of
+from quorumseal.statements.policy_settings import (
+    EVERYONE,
+    PUBLISHERS,
+    CiAccount,
+    PolicySettings,
+    agent_keys_of,
+)
 from quorumseal.suggestions import did_you_mean
 
 
@@ -50,17 +56,22 @@ def add_signer(
     config = policy_config_of(root, policy)
     if name in config.roles_of.keys() - config.without_keys:
         raise invalid("already_a_signer", name=name)
+
     is_machine = is_machine or name in config.machines
     roles = frozenset({*roles, *config.roles_of.get(name, ())}) - {EVERYONE}
     config = _with_roles(config, name, roles, is_machine=is_machine)
+
     witnesses = frozenset(witnesses_of(policy).names)
     with_agents = policy.persons & {agent.name for agent in agent_keys_of(policy)}
     may_witness = not is_machine or (PUBLISHERS in roles and config.witness_threshold == 1)
-    if may_witness and with_agents <= witnesses and len(witnesses) < MAX_WITNESSES:
+    all_people_witness = with_agents <= witnesses
+    if may_witness and all_people_witness and len(witnesses) < MAX_WITNESSES:
         witnesses |= {name}
-    may_administer = has_agent and not (is_machine or config.offline_keys)
+
+    may_administer = has_agent and not is_machine and not config.offline_keys
     if may_administer and config.root_threshold > 1 and necessary_administrators(root):
         config = replace(config, root=config.root | {name})
+
     return replace(config, witnesses=witnesses, without_keys=config.without_keys - {name})
 
 
@@ -72,34 +83,51 @@ def set_roles(config: PolicyConfig, name: str, roles: Set[str]) -> PolicyConfig:
 
 def set_accounts(config: PolicyConfig, name: str, numbers: Mapping[str, str]) -> PolicyConfig:
     """Set a person's CI accounts. ``numbers`` has the account ID at each host, and other hosts are kept."""
-    kept = (
-        entry for entry in config.settings.accounts or () if entry.name != name or entry.host not in numbers
-    )
+    if not numbers:
+        return config
+
+    current = config.settings.accounts or ()
+    kept = (account for account in current if account.name != name or account.host not in numbers)
     added = (CiAccount(host=host, name=name, number=number) for host, number in numbers.items())
     accounts = tuple(sorted((*kept, *added), key=lambda account: (account.host, account.name)))
-    return replace(config, settings=replace(config.settings, accounts=accounts)) if numbers else config
+    return replace(config, settings=replace(config.settings, accounts=accounts))
 
 
 def find_vacancies(config: PolicyConfig, leaving: Set[str]) -> Vacancies:
     """Return what a successor would have to take over. People without keys do not count as remaining."""
     check_listed(config, leaving)
     staying = config.roles_of.keys() - leaving - config.without_keys
+
+    able_to_sign = staying | (config.offline_keys.keys() - leaving)
+    administrators = config.root & able_to_sign
+    loses_administrator = bool(config.root & leaving)
+
+    return Vacancies(
+        roles=_vacant_roles(config, leaving, staying),
+        has_no_spare_administrator=loses_administrator and len(administrators) <= config.root_threshold,
+        hosts=_vacant_hosts(config.settings, leaving),
+    )
+
+
+def _vacant_roles(config: PolicyConfig, leaving: Set[str], staying: Set[str]) -> frozenset[str]:
     needed = [(required.role, required.threshold) for rule in config.rules for required in rule.quorum]
     needed += [(role, 1) for rule in config.rules for role in (*rule.requesters, *rule.veto)]
-    held = {role for name in leaving for role in config.people.get(name, ())}
-    accounts = config.settings.accounts or ()
-    hosts = {account.host for account in accounts} & {job.host for job in config.settings.jobs or ()}
-    administrators = config.root & (staying | config.offline_keys.keys() - leaving)
-    return Vacancies(
-        roles=frozenset(
-            role
-            for role, count in needed
-            if role in held and sum(role in config.roles_of[name] for name in staying) < count
-        ),
-        has_no_spare_administrator=bool(config.root & leaving)
-        and len(administrators) <= config.root_threshold,
-        hosts=frozenset(hosts - {account.host for account in accounts if account.name not in leaving}),
-    )
+    given_up = {role for name in leaving for role in config.people.get(name, ())}
+
+    vacant = set()
+    for role, count in needed:
+        if role in given_up:
+            members = [name for name in staying if role in config.roles_of[name]]
+            if len(members) < count:
+                vacant.add(role)
+    return frozenset(vacant)
+
+
+def _vacant_hosts(settings: PolicySettings, leaving: Set[str]) -> frozenset[str]:
+    accounts = settings.accounts or ()
+    in_use = {account.host for account in accounts} & {job.host for job in settings.jobs or ()}
+    still_covered = {account.host for account in accounts if account.name not in leaving}
+    return frozenset(in_use - still_covered)
 
 
 def remove_signers(config: PolicyConfig, leaving: Set[str], successor: str | None = None) -> PolicyConfig:
@@ -109,18 +137,16 @@ def remove_signers(config: PolicyConfig, leaving: Set[str], successor: str | Non
         if successor not in config.people.keys() - leaving - config.without_keys:
             raise invalid("successor_unavailable", name=successor)
         config = set_roles(config, successor, config.people[successor] | vacant)
-        config = replace(config, root=config.root | {successor}) if config.root & leaving else config
+        if config.root & leaving:
+            config = replace(config, root=config.root | {successor})
+
     staying_roles = {role for name, roles in config.roles_of.items() if name not in leaving for role in roles}
     if empty := vacant - staying_roles:
         raise unworkable("successor_needed", roles=empty)
-    accounts = tuple(account for account in config.settings.accounts or () if account.name not in leaving)
-    targets = tuple(
-        replace(target, publisher=None, manual=None) if target.publisher in leaving else target
-        for target in config.settings.targets or ()
-    )
+
     return replace(
         config,
-        settings=replace(config.settings, accounts=accounts or None, targets=targets or None),
+        settings=_settings_without(config.settings, leaving),
         people={name: roles for name, roles in config.people.items() if name not in leaving},
         machines={name: roles for name, roles in config.machines.items() if name not in leaving},
         without_keys=config.without_keys - leaving,
@@ -130,6 +156,19 @@ def remove_signers(config: PolicyConfig, leaving: Set[str], successor: str | Non
     )
 
 
+def _settings_without(settings: PolicySettings, leaving: Set[str]) -> PolicySettings:
+    """Remove the CI accounts of departing signers, and leave their targets without a publisher."""
+    accounts = tuple(account for account in settings.accounts or () if account.name not in leaving)
+
+    targets = []
+    for target in settings.targets or ():
+        if target.publisher in leaving:
+            targets.append(replace(target, publisher=None, manual=None))
+        else:
+            targets.append(target)
+    return replace(settings, accounts=accounts or None, targets=tuple(targets) or None)
+
+
 def check_can_reset(root: Root, policy: Policy, name: str) -> None:
     """Raise an error if the administrators cannot sign a change without a signer's primary key.
 
@@ -137,9 +176,11 @@ def check_can_reset(root: Root, policy: Policy, name: str) -> None:
     key or an offline key does.
     """
     check_listed(policy_config_of(root, policy), {name})
-    lost = keyring_of(policy).signing[name][:1]
-    able = [signer.name for signer in root.signers if {*signer.keys} - {*lost}]
-    if len(able) < (threshold := count_seats(root.quorum)):
+
+    lost = set(keyring_of(policy).signing[name][:1])  # The primary key is listed first.
+    able = [signer.name for signer in root.signers if set(signer.keys) - lost]
+    threshold = count_seats(root.quorum)
+    if len(able) < threshold:
         raise unworkable("lost_key_needed", name=name, threshold=threshold, others=able)
 
 

@@ -69,12 +69,16 @@ def find_unaccepted(policies: Sequence[Policy], active: Policy, product: str) ->
     terms = ProductTerms.of(active, product)
     if not policies or rule is None:
         return UnacceptedChanges(approvers=approvers, rule=rule, terms=terms)
+
     applied = (policy.find_rule(Action.RELEASE, product) for policy in policies)
-    comparable = (old and replace(old, requesters=rule.requesters) for old in applied)
+    comparable = (replace(old, requesters=rule.requesters) if old else None for old in applied)
+    is_weaker = any(is_weaker_rule(Action.RELEASE, old, rule) for old in comparable)
+    has_new_terms = terms != ProductTerms.of(policies[0], product)
+
     return UnacceptedChanges(
         approvers=approvers - accepted_approvers(policies, product),
-        rule=rule if any(is_weaker_rule(Action.RELEASE, old, rule) for old in comparable) else None,
-        terms=None if terms == ProductTerms.of(policies[0], product) else terms,
+        rule=rule if is_weaker else None,
+        terms=terms if has_new_terms else None,
     )
 
 
@@ -92,17 +96,21 @@ def check_threshold_keys(organization: str, current: Policy, policy: Policy) -> 
     """
     before = threshold_keys_of(current)
     after = threshold_keys_of(policy)
+
     for product, key in after.items():
         check_threshold_key(organization, product, key)
         if machines := key.holders & require_settings(policy).job_machines:
             raise invalid("ci_machine_holds_share", machine=min(machines))
-        if key != before.get(product) and (missing := _holders_without_agent(key, policy)):
-            raise invalid("holder_not_joined", names=missing)
+        if key != before.get(product):
+            if missing := _holders_without_agent(key, policy):
+                raise invalid("holder_not_joined", names=missing)
+
     # Every holder refuses to sign if the list differs from the one that it accepted.
     listed = {release_key.key.id for release_key in policy.release_keys}
     for product, key in before.items():
         if key.key in listed and after.get(product) != key:
             raise unsafe("shares_do_not_match", product=product)
+
     for rule in policy.rules:
         if after and HOLDERS in roles_in(rule):
             raise invalid("holders_role_in_rule", rule=rule)
@@ -111,7 +119,8 @@ def check_threshold_keys(organization: str, current: Policy, policy: Policy) -> 
 def find_weak_keys(policy: Policy) -> Iterator[PolicyNotice]:
     """Warn about each threshold key with too few holders for every role of its release rule to have one."""
     for product, key in threshold_keys_of(policy).items():
-        if (rule := policy.find_rule(Action.RELEASE, product)) and len(key.shares) < len(rule.quorum):
+        rule = policy.find_rule(Action.RELEASE, product)
+        if rule and len(key.shares) < len(rule.quorum):
             yield notice("too_few_holders", product=product, holders=len(key.shares), roles=len(rule.quorum))
 
 
@@ -125,7 +134,8 @@ def find_keys_to_accept(current: Policy, policy: Policy) -> Iterator[tuple[str, 
     """Yield each product and key whose holders have to accept the change from ``current`` to ``policy``."""
     for product, key in threshold_keys_of(policy).items():
         is_known = key == threshold_keys_of(current).get(product) and has_readable_settings(current)
-        if find_unaccepted([current, policy] if is_known else [], policy, product):
+        since_acceptance = [current, policy] if is_known else []
+        if find_unaccepted(since_acceptance, policy, product):
             yield product, key
 
 
@@ -134,11 +144,14 @@ def find_release_key_warnings(current: Policy, policy: Policy) -> Iterator[Polic
     for listed in current.release_keys:
         if listed not in policy.release_keys:
             yield notice("signatures_withdrawn", products=listed.products)
+
     for product, key in threshold_keys_of(policy).items():
         if names := _holders_without_agent(key, policy) - _holders_without_agent(key, current):
             yield notice("holder_removed", product=product, names=names)
+
         with_agents = (signer for signer in policy.signers if not all(key.is_passkey for key in signer.keys))
-        if (rule := policy.find_rule(Action.RELEASE, product)) and not can_reach_quorum(rule, with_agents):
+        rule = policy.find_rule(Action.RELEASE, product)
+        if rule and not can_reach_quorum(rule, with_agents):
             yield notice("agents_needed", product=product)
 
 

@@ -111,11 +111,11 @@ class _PrivateView:
     def find(
         self, label: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        found = list(self._history.find(label, newest=newest, before=before))
-        found += self._added.find(label, before=before)
+        entries = list(self._history.find(label, newest=newest, before=before))
+        entries += self._added.find(label, before=before)
         if newest is None:
-            return found
-        return found[max(0, len(found) - newest) :]
+            return entries
+        return entries[max(0, len(entries) - newest) :]
 
 
 def _assume_adopted(proposal: Proposal, context: PolicyContext, at: datetime) -> PolicyContext:
