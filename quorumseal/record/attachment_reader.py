@@ -61,9 +61,11 @@ class AttachmentSet:
         """Return a text attachment (truncated if long), a placeholder if it is missing, or None for None."""
         if digest is None:
             return None
+
         content = self._find_content(digest)
         if content is None:
             return MISSING_TEXT
+
         text = content[: 4 * MAX_TEXT_CHARS + 1].decode(errors="replace")
         return text if len(text) <= MAX_TEXT_CHARS else text[: MAX_TEXT_CHARS - 1] + "…"
 
@@ -75,8 +77,11 @@ class AttachmentSet:
 
     def accepted_warnings(self, decision: Decision) -> tuple[str, ...]:
         """Return the codes of the warnings that an approver accepted. A rejection accepts no warnings."""
-        found = self.findings(decision) if isinstance(decision, Approval) else ()
-        return tuple(dict.fromkeys(finding.code for finding in found if finding.is_warning))
+        if not isinstance(decision, Approval):
+            return ()
+
+        codes = [finding.code for finding in self.findings(decision) if finding.is_warning]
+        return tuple(dict.fromkeys(codes))
 
     def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
         notes = decision_notes(decision)
@@ -94,8 +99,10 @@ class AttachmentSet:
         return _read_as_claims_cached(content) if is_small else _read_as_claims(content)
 
     def _find_content(self, digest: str) -> bytes | None:
-        found = self._attachments.get(digest)
-        return found.content if found is not None and found.digest == digest else None
+        attachment = self._attachments.get(digest)
+        if attachment is None or attachment.digest != digest:
+            return None
+        return attachment.content
 
 
 def _read_as_claims(content: bytes) -> tuple[Finding, ...]:
@@ -113,8 +120,10 @@ def shown_digests(ceremony: CeremonyState) -> Iterator[str | None]:
     """Yield the digest of each reason, findings list, and report in a ceremony, or None if one is not set."""
     if not isinstance(ceremony.notes, Unreadable):
         yield ceremony.notes.reason
-    for decision in ceremony.decisions:
-        notes = decision_notes(decision.decision)
+
+    for signed in ceremony.decisions:
+        notes = decision_notes(signed.decision)
         if not isinstance(notes, Unreadable):
             yield from (notes.findings, notes.reason)
+
     yield from (report.text for report in ceremony.declarations(Report))

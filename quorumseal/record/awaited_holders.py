@@ -34,7 +34,7 @@ class HolderReason(StrEnum):
     @classmethod
     def read(cls, text: str) -> "HolderReason":
         """Parse an untrusted reason. A reason that only a later version knows counts as a refusal."""
-        return cls(text) if text in {*cls} else cls.REFUSED
+        return cls(text) if text in set(cls) else cls.REFUSED
 
     @property
     def is_refusal(self) -> bool:

@@ -186,10 +186,9 @@ class _DutyFinder:
         main = self._progress.main
         if self._progress.validity is None or not has_same_files(work, main):
             return PendingAction.REPEAT
-        if (
-            main.request.action is Action.BREAK_GLASS
-            and self._progress.validity not in _FIXED_BY_NEW_APPROVAL
-        ):
+
+        is_emergency = main.request.action is Action.BREAK_GLASS
+        if is_emergency and self._progress.validity not in _FIXED_BY_NEW_APPROVAL:
             return PendingAction.RATIFY
         return PendingAction.REQUEST_AGAIN
 
@@ -246,8 +245,9 @@ class _DutyFinder:
             return self._ask(replace(step, signers=authors))
 
         is_by_machine = request.on_behalf_of is not None and reason is PendingAction.REPEAT
-        if is_by_machine and (starters := self._find_job_starters(work, action, request.requesters)):
-            return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
+        if is_by_machine:
+            if starters := self._find_job_starters(work, action, request.requesters):
+                return self._ask(NextStep(starters, PendingAction.RERUN_JOB, request.digest))
 
         # Builds differ, so any open request is as good as the one that someone would now be asked for.
         releases = (other for other in self._approvable if other.request.action.releases)
@@ -269,7 +269,6 @@ class _DutyFinder:
 
         Nobody is offered the files of a CI job, because only a token shows that they are not a forgery.
         """
-        ceremonies = self._progress.ceremonies
         kept_until = work.deadline
         if work.ending is EndReason.EXPIRED:
             kept_until += KEEP_EXPIRED_FILES
@@ -277,14 +276,15 @@ class _DutyFinder:
         if are_files_deleted:
             return ()
 
+        ceremonies = self._progress.ceremonies
+        requesters = {ceremony.request.signer for ceremony in ceremonies}
         authors: list[str] = []
-        for name in sorted({ceremony.request.signer for ceremony in ceremonies} & self._state.policy.persons):
+        for name in sorted(requesters & self._state.policy.persons):
             with suppress(QuorumsealError):
                 repeated = choose_repeated(name, ceremonies, self._state, self._history)
                 if repeated.request.signer == name and has_same_files(repeated, work):
-                    authors += self._trial.try_each(
-                        [name], self._trial.draft_like(repeated.request, action)
-                    ).admitted
+                    draft = self._trial.draft_like(repeated.request, action)
+                    authors += self._trial.try_each([name], draft).admitted
         return tuple(authors)
 
     def _find_job_starters(
@@ -333,10 +333,10 @@ class _DutyFinder:
             digest = emergency.request.digest
             report = Report(signer="", signed_at=self._at, request=digest, text=digest)
             able = self._trial.try_each(self._state.policy.persons, report).admitted
+
             deciders = {signed.decision.signer for signed in emergency.decisions}
-            yield NextStep(
-                _prefer(able, emergency.request.requesters | deciders), PendingAction.REPORT, digest
-            )
+            reporters = _prefer(able, emergency.request.requesters | deciders)
+            yield NextStep(reporters, PendingAction.REPORT, digest)
 
     def for_approved_release(self) -> Iterator[NextStep]:
         request = self._progress.main.request
@@ -388,16 +388,13 @@ class _DutyFinder:
 
     def _witness(self) -> Iterator[NextStep]:
         """Ask for cosignatures on the newest approval, unless it is vetoed or invalid anyway."""
-        approved = (
-            other
-            for other in self._progress.ceremonies
-            if other.is_committed and other.request.action.releases
-        )
-        newest = max(approved, key=lambda release: release.chain[-1].position)
+        approved = (ceremony for ceremony in self._progress.ceremonies if ceremony.is_committed)
+        releases = (ceremony for ceremony in approved if ceremony.request.action.releases)
+        newest = max(releases, key=lambda release: release.chain[-1].position)
         digest = newest.request.digest
-        commit = next(
-            (commit for commit in self._state.cosignatures.commits if commit.request == digest), None
-        )
+
+        unwitnessed = self._state.cosignatures.commits
+        commit = next((commit for commit in unwitnessed if commit.request == digest), None)
         if commit is None or late_vetoes(newest.request, self._history, self._state.policy):
             return
 

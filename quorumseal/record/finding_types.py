@@ -138,6 +138,7 @@ def _limit_count(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     arranged = sorted(dict.fromkeys(findings), key=lambda finding: finding.severity.rank)
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
+
     included = arranged[: MAX_FINDINGS - 1]
     omitted = arranged[MAX_FINDINGS - 1 :]
     severity = Severity.FACT if omitted[0].is_informational else omitted[0].severity
@@ -174,7 +175,8 @@ def read_findings(content: bytes) -> tuple[Finding, ...]:
 
 
 def _shorten(finding: Finding, limit: int = MAX_LISTED_FILES) -> Finding:
-    details = tuple(map(_shorten_text, finding.details[: min(limit, finding.max_details)]))
+    kept = finding.details[: min(limit, finding.max_details)]
+    details = tuple(map(_shorten_text, kept))
     if finding.code == NOT_INSPECTED and details != finding.details:
         # Otherwise, an attacker could push a file off the end of the list without any warning.
         return replace(finding, severity=Severity.WARNING, message=_TOO_MANY_TO_NAME, details=details)

@@ -37,7 +37,12 @@ class KeyKind(Frozen):
     @classmethod
     def of(cls, key: Key) -> "KeyKind":
         """Return the kind of a key that has made a valid signature, and whose scheme is therefore known."""
-        key_type = "passkey" if key.is_passkey else "security-key" if key.application else "software-key"
+        if key.is_passkey:
+            key_type = "passkey"
+        elif key.application:
+            key_type = "security-key"
+        else:
+            key_type = "software-key"
         return cls(type=key_type, is_hybrid=key.is_hybrid)
 
     @property

@@ -124,7 +124,11 @@ class ReleaseRecord(Frozen):
     def shown_requests(self) -> list[RequestRecord]:
         """The main request and the open requests, except for those that duplicate a more advanced one."""
         still_open = _without_duplicates(self.requests)
-        return [own for own in self.requests if own in still_open or own.digest == self.main_request]
+        return [
+            request
+            for request in self.requests
+            if request in still_open or request.digest == self.main_request
+        ]
 
     def request(self, digest: str) -> RequestRecord:
         """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
@@ -191,6 +195,7 @@ def make_record(
     logged = ceremonies
     ceremonies = [with_signed_end(ceremony, state, history) for ceremony in logged]
     by_digest = {ceremony.request.digest: ceremony for ceremony in ceremonies}
+
     validities = {
         ceremony.request.digest: validity_of(ceremony, state, history, at=at)
         for ceremony in ceremonies
@@ -198,28 +203,31 @@ def make_record(
     }
     void_keys = {digest: validity.void_keys for digest, validity in validities.items()}
     requests = tuple(record_requests(ceremonies, void_keys, state, history, attached, at=at))
+
     main = _choose_main(requests, validities)
-    ceremony_state = by_digest[main.digest]
-    validity = validities.get(main.digest)
-    verdict = _make_verdict(main, ceremony_state, validity, at)
+    main_ceremony = by_digest[main.digest]
+    verdict = _make_verdict(main, main_ceremony, validities.get(main.digest), at)
+
     findings = main.findings
     is_news = verdict.validity is not Validity.REVOKED and all(old.finding != DISCARDED for old in findings)
-    if is_news and is_discarded(history, ceremony_state.request.product, ceremony_state.request.version):
+    if is_news and is_discarded(history, main_ceremony.request.product, main_ceremony.request.version):
         findings = (SharedFinding(finding=DISCARDED, signed_by=()), *findings)
         verdict = replace(verdict, critical_count=verdict.critical_count + 1)
+
     requests = tuple(_with_ratification_deadline(request, verdict) for request in requests)
-    evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
-    deliveries = deliveries_of(ceremony_state, state, history, at=at)
+    deliveries = deliveries_of(main_ceremony, state, history, at=at)
     progress = VersionProgress(
         ceremonies=ceremonies,
         open_requests=_without_duplicates(requests),
-        main=ceremony_state,
+        main=main_ceremony,
         validity=verdict.validity,
         deliveries=deliveries,
     )
+
+    evidence = () if isinstance(main_ceremony.notes, Unreadable) else main_ceremony.notes.evidence
     return ReleaseRecord(
-        product=ceremony_state.request.product,
-        version=ceremony_state.request.version,
+        product=main_ceremony.request.product,
+        version=main_ceremony.request.version,
         as_of=at,
         verdict=verdict,
         main_request=main.digest,
@@ -228,7 +236,7 @@ def make_record(
         timeline=_make_timeline(logged, requests, state, history, attached),
         files=main.files,
         evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),
-        witnesses=tuple(sorted(ceremony_state.witnessed)),
+        witnesses=tuple(sorted(main_ceremony.witnessed)),
         next_steps=find_duties(progress, facts or UnloggedFacts(), state, history, at=at),
         deliveries=tuple(_record_deliveries(deliveries)),
     )
@@ -260,15 +268,21 @@ def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord
     """
 
     def purpose(request: RequestRecord) -> object:
-        stop = None if request.action.releases else (request.action, frozenset(request.files))
-        return stop or (request.action, request.escalates or request.digest)
+        if request.action.releases:
+            return request.action, request.escalates or request.digest
+        return request.action, frozenset(request.files)
 
     def rank(request: RequestRecord) -> tuple[bool, int, float]:
-        due = request.veto_deadline or request.requested_at
-        # An old hold that would be over soon must not hide a new one.
-        order = -request.hold_ends.timestamp() if request.hold_ends else due.timestamp()
+        if request.hold_ends:
+            # An old hold that would be over soon must not hide a new one.
+            order = -request.hold_ends.timestamp()
+        else:
+            due = request.veto_deadline or request.requested_at
+            order = due.timestamp()
+
         lacks_approvers = bool(request.missing) and not request.pending_approvers
-        return lacks_approvers or not request.is_readable, request.missing, order
+        is_stuck = lacks_approvers or not request.is_readable
+        return is_stuck, request.missing, order
 
     still_open = [request for request in requests if request.is_open]
     best = dict[object, RequestRecord]()
@@ -312,34 +326,44 @@ def _choose_main(
 
     def rank(request: RequestRecord) -> tuple[int, ...]:
         validity = validities.get(request.digest)
-        if validity is None or validity.condition is Validity.UNWITNESSED:
-            has_stopped = request.end_reason is EndReason.COMMITTED and request.action is Action.REVOKE
-            # An open emergency stands for both requests. Once it has ended, its regular request says why.
-            is_second = request.action is Action.RELEASE if request.is_open else request.escalates is not None
-            return True, not has_stopped, not request.is_open, not request.action.releases, is_second
-        return False, list(_STATES).index(validity.condition)
+        if validity is not None and validity.condition is not Validity.UNWITNESSED:
+            return False, list(_STATES).index(validity.condition)
+
+        has_stopped = request.end_reason is EndReason.COMMITTED and request.action is Action.REVOKE
+        # An open emergency stands for both requests. Once it has ended, its regular request says why.
+        if request.is_open:
+            is_second = request.action is Action.RELEASE
+        else:
+            is_second = request.escalates is not None
+        return True, not has_stopped, not request.is_open, not request.action.releases, is_second
 
     shown = _without_duplicates(requests)
-    return min((own for own in reversed(requests) if not own.is_open or own in shown), key=rank)
+    candidates = [request for request in requests if not request.is_open or request in shown]
+    return min(reversed(candidates), key=rank)  # The newest request wins a tie.
 
 
 def _make_verdict(
     main: RequestRecord, ceremony_state: CeremonyState, validity: ValidityResult | None, at: datetime
 ) -> Verdict:
-    state = ReleaseState.WAITING
-    ends: datetime | None = main.veto_deadline or main.deadline
     if validity is not None:
         state = _STATES[validity.condition]
         ends = validity.until
     elif main.end_reason is EndReason.COMMITTED:
         # This is a hold or revocation of a release whose own entries were discarded in a recovery.
         ends = ceremony_state.ceremony.until
-        state = (
-            ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
-        )
+        if ends is None:
+            state = ReleaseState.REVOKED
+        elif at < ends:
+            state = ReleaseState.HELD
+        else:
+            state = ReleaseState.EXPIRED
     elif main.end_reason is not None:
         state = _ABORTED.get(main.end_reason, ReleaseState.CANCELED)
         ends = None
+    else:
+        state = ReleaseState.WAITING
+        ends = main.veto_deadline or main.deadline
+
     severities = [shared.finding.severity for shared in main.findings]
     return Verdict(
         state=state,
@@ -353,5 +377,6 @@ def _make_verdict(
 
 def find_ratification_veto(requests: Sequence[RequestRecord]) -> tuple[str, ...]:
     """Return who rejected any request that would have ratified the version's emergency release."""
-    rejected = (own for own in requests if own.ratifies and own.end_reason is EndReason.REJECTED)
+    ratifications = (request for request in requests if request.ratifies)
+    rejected = (request for request in ratifications if request.end_reason is EndReason.REJECTED)
     return tuple(sorted({name for request in rejected for name in request.ended_by}))

@@ -187,29 +187,25 @@ def record_requests(
 
     ``void_keys`` maps the digest of an approved request to the revoked keys whose approvals no longer count.
     """
-    decisions_by_subject: dict[object, list[Decision]] = defaultdict(list)
-    for ceremony_state in ceremonies:
-        decisions_by_subject[_subject_of(ceremony_state)] += (
-            decision.decision for decision in ceremony_state.decisions
-        )
-    findings = {subject: merge_findings(group, attached) for subject, group in decisions_by_subject.items()}
+    findings = _findings_by_subject(ceremonies, attached)
     abandoned = find_abandoned_work(ceremonies, state, history)
     unfinished = {work.request.digest for work in abandoned if is_in_time(work, at=at)}
 
     for ceremony_state in ceremonies:
         request = ceremony_state.request
         ceremony = ceremony_state.ceremony
-        # If the coordinator is down, a request can have ended without a log entry that says so, and the
-        # ending is computed here. Approval is the exception: it takes effect only with a commit entry.
-        due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
-        end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
-        void = state.blocked if end_reason is None else void_keys.get(request.digest, frozenset())
+        end_reason = _effective_ending(ceremony_state, state, history, at)
+
+        void: Set[str]
         if end_reason is None:
+            void = state.blocked
             tally = tally_of(ceremony, void)
             invited = invited_approvers(ceremony_state, state)
         else:
+            void = void_keys.get(request.digest, frozenset())
             tally = count(ceremony, ceremony.policy, void)
             invited = {}
+
         is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
         partner = find_partner(ceremony_state, ceremonies) if request.action is Action.BREAK_GLASS else None
         vetoed_by, overrides = _sort_vetoers(ceremony_state, state, history)
@@ -248,6 +244,28 @@ def record_requests(
         )
 
 
+def _findings_by_subject(
+    ceremonies: Iterable[CeremonyState], attached: AttachmentSet
+) -> dict[object, tuple[SharedFinding, ...]]:
+    decisions: dict[object, list[Decision]] = defaultdict(list)
+    for ceremony in ceremonies:
+        decisions[_subject_of(ceremony)] += [signed.decision for signed in ceremony.decisions]
+    return {subject: merge_findings(group, attached) for subject, group in decisions.items()}
+
+
+def _effective_ending(
+    ceremony: CeremonyState, state: LogState, history: LogHistory, at: datetime
+) -> EndReason | None:
+    """Return why a request has ended, or None if it is open."""
+    if ceremony.ending:
+        return ceremony.ending
+
+    # If the coordinator is down, a request can have ended without a log entry that says so, and the
+    # ending is computed here. Approval is the exception: it takes effect only with a commit entry.
+    due = find_end_reason(ceremony, state, history, at=at)
+    return None if due is EndReason.COMMITTED else due
+
+
 def _sort_vetoers(
     ceremony: CeremonyState, state: LogState, history: LogHistory
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -264,14 +282,18 @@ def _sort_vetoers(
 
 def _ratifies(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:
     """Return whether a regular request was open while the version's newest approval was an emergency's."""
-    releases = (other for other in ceremonies if other.is_committed and other.request.action.releases)
-    commits = sorted((other.chain[-1].position, other.request.action) for other in releases)
-    earlier = [
-        action
-        for position, action in commits
-        if not ceremony.ending or position < ceremony.chain[-1].position
-    ]
-    return ceremony.request.action is Action.RELEASE and earlier[-1:] == [Action.BREAK_GLASS]
+    if ceremony.request.action is not Action.RELEASE:
+        return False
+
+    releases = [other for other in ceremonies if other.is_committed and other.request.action.releases]
+    if ceremony.ending:
+        end = ceremony.chain[-1].position
+        releases = [release for release in releases if release.chain[-1].position < end]
+    if not releases:
+        return False
+
+    newest = max(releases, key=lambda release: release.chain[-1].position)
+    return newest.request.action is Action.BREAK_GLASS
 
 
 def _subject_of(ceremony: CeremonyState) -> object:
@@ -281,15 +303,17 @@ def _subject_of(ceremony: CeremonyState) -> object:
 
 def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tuple[SharedFinding, ...]:
     """Merge the findings of several decisions, removing duplicates and sorting the most severe first."""
-    found_by: dict[str, list[Finding]] = defaultdict(list)
+    by_signer: dict[str, list[Finding]] = defaultdict(list)
     for decision in decisions:
-        found_by[decision.signer] += attached.findings(decision)
+        by_signer[decision.signer] += attached.findings(decision)
+
     signers: dict[Finding, list[str]] = defaultdict(list)
     arrange = cache(arrange_findings)  # Most signers report identical findings.
-    for name, found in sorted(found_by.items()):
+    for name, findings in sorted(by_signer.items()):
         # The limit on findings applies per signer, so signing many decisions does not get around it.
-        for finding in arrange(tuple(found)):
+        for finding in arrange(tuple(findings)):
             signers[finding].append(name)
+
     by_severity = sorted(signers, key=lambda finding: finding.severity.rank)
     return tuple(SharedFinding(finding=finding, signed_by=tuple(signers[finding])) for finding in by_severity)
 
@@ -300,7 +324,9 @@ def _find_who_ended(
     """Return the signers who vetoed, rejected, or canceled a request."""
     if end_reason is EndReason.REJECTED:
         return tuple(sorted(ceremony.vetoed_by or vetoed_by or rejecters_of(ceremony.ceremony)))
-    return tuple(sorted({*tally.canceled_by, *tally.vetoed_by})) if end_reason is EndReason.CANCELED else ()
+    if end_reason is EndReason.CANCELED:
+        return tuple(sorted({*tally.canceled_by, *tally.vetoed_by}))
+    return ()
 
 
 def _record_roles(
@@ -319,18 +345,22 @@ def _record_roles(
         """Combine all of a signer's approvals, so that a later approval cannot retract earlier warnings."""
         decisions = [signed.decision for _, signed in approvals[name]]
         reasons = [attached.reason(decision) for decision in decisions]
+        comments = [reason for reason in reasons if reason is not None]
+        warnings = [code for decision in decisions for code in attached.accepted_warnings(decision)]
+        last_approved_at, _ = approvals[name][-1]
+
         # A signer may have approved with several keys. Describe a key whose approval still counts.
         by_passkey = name in tally.by_passkey
         keys = (signed.key for _, signed in approvals[name] if signed.key.id not in void)
+        counted_key = next(key for key in keys if key.is_passkey == by_passkey)
+
         return CountedApproval(
             signer=name,
             by_passkey=by_passkey,
-            key_kind=KeyKind.of(next(key for key in keys if key.is_passkey == by_passkey)),
-            at=approvals[name][-1][0],
-            accepted_warnings=tuple(
-                dict.fromkeys(code for decision in decisions for code in attached.accepted_warnings(decision))
-            ),
-            comment=next((reason for reason in reversed(reasons) if reason is not None), None),
+            key_kind=KeyKind.of(counted_key),
+            at=last_approved_at,
+            accepted_warnings=tuple(dict.fromkeys(warnings)),
+            comment=comments[-1] if comments else None,
         )
 
     return tuple(

@@ -44,10 +44,12 @@ def find_unfinished_versions(state: LogState, history: LogHistory, *, at: dateti
 def _find_emergencies(product: str, history: LogHistory, at: datetime) -> Iterator[Request]:
     for commit in history.find(index_keys.break_glass(product)):
         is_recent = at < commit.entry.at + MAX_OPEN_TIME
-        if is_recent or not any(
-            isinstance(declaration, Report) for declaration in _declarations(commit, history)
-        ):
+        if is_recent or not _has_report(commit, history):
             yield approved_request(history, commit)
+
+
+def _has_report(commit: StoredEntry, history: LogHistory) -> bool:
+    return any(isinstance(declaration, Report) for declaration in _declarations(commit, history))
 
 
 def _find_undelivered(product: str, state: LogState, history: LogHistory, at: datetime) -> Iterator[Request]:
@@ -55,10 +57,10 @@ def _find_undelivered(product: str, state: LogState, history: LogHistory, at: da
     if not targets:
         return
 
-    for commit in _recent(find_backward(history, index_keys.released(product)), MAX_REQUEST_AGE, at):
-        receipts = (
-            declaration for declaration in _declarations(commit, history) if isinstance(declaration, Receipt)
-        )
+    commits = find_backward(history, index_keys.released(product))
+    for commit in _recent(commits, MAX_REQUEST_AGE, at):
+        declarations = _declarations(commit, history)
+        receipts = (declaration for declaration in declarations if isinstance(declaration, Receipt))
         delivered = {receipt.target for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED}
         if not targets <= delivered:
             yield approved_request(history, commit)
@@ -90,9 +92,6 @@ def _recent(newest_first: Iterable[StoredEntry], age: timedelta, at: datetime) -
 def _declarations(commit: StoredEntry, history: LogHistory) -> Iterator[Declaration]:
     """Yield the declarations that follow a commit. Their signatures were verified when they were stored."""
     for stored in history.find(index_keys.ceremony(commit.entry.ceremony or "")):
-        if (
-            stored.position > commit.position
-            and stored.entry.type is EntryType.NOTE
-            and stored.entry.ceremony
-        ):
+        is_declaration = stored.entry.type is EntryType.NOTE and bool(stored.entry.ceremony)
+        if is_declaration and stored.position > commit.position:
             yield read_declaration(read_body(stored.entry, Envelope).payload)
