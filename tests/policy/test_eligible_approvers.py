@@ -5,7 +5,12 @@ from itertools import combinations_with_replacement
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Signer
-from quorumseal.policy.satisfiability import can_reach_quorum, indispensable_approvers
+from quorumseal.policy.satisfiability import (
+    can_reach_quorum,
+    indispensable_approvers,
+    requesters_needed_to_approve,
+    requesters_without_reviewer,
+)
 from tests.harness.documents import need
 from tests.policy.harness import first_proposal
 
@@ -24,3 +29,22 @@ def test_an_approver_is_indispensable_exactly_if_no_quorum_is_possible_without_t
                 if not can_reach_quorum(rule, [other for other in signers if other != signer])
             ]
             assert indispensable_approvers(rule, signers) == needed, team
+
+
+def test_an_indispensable_approver_is_an_obstacle_only_as_a_requester() -> None:
+    policy = first_proposal().policy
+    signers = [signer for signer in policy.signers if signer.name in ("alice", "carol")]
+    by_managers = policy.rules[0]
+    by_engineers = replace(by_managers, requesters=frozenset({"engineering"}))
+
+    assert requesters_needed_to_approve(by_managers, signers) == []
+    assert requesters_needed_to_approve(by_engineers, signers) == ["alice"]
+
+
+def test_a_requester_needs_no_reviewer_if_a_machine_completes_the_quorum() -> None:
+    policy = first_proposal().policy
+    rule = replace(policy.rules[0], quorum=(need("managers", 1),), requesters=frozenset({"everyone"}))
+    people = [signer for signer in policy.signers if not signer.machine]
+
+    assert requesters_without_reviewer(rule, people) == ["rita"]
+    assert requesters_without_reviewer(rule, policy.signers) == []

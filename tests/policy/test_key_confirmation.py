@@ -160,3 +160,41 @@ def test_a_valid_key_does_not_vouch_for_a_retired_key() -> None:
     assert find_unconfirmed_keys(with_spare, org.state, org.store, [spare], ()) == {
         "dan": {key("dan/witness")}
     }
+
+
+def test_an_agent_key_does_not_vouch_for_an_enrollment() -> None:
+    org = org_from_file()
+    proposal = draft_edit(org, enrollment("dan/2", voucher="dan"))
+    by_agent = enrollment("dan/2", voucher="dan/witness")
+
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [by_agent], ())
+    assert unconfirmed == {"dan": set(by_agent.keys)}
+
+
+def test_a_lost_key_does_not_vouch_for_its_successor() -> None:
+    org = org_from_file()
+    rotation = enrollment("dan/2", voucher="dan")
+    proposal = draft_edit(org, rotation)
+
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [rotation], (), lost={"dan"})
+    assert unconfirmed == {"dan": set(rotation.keys)}
+
+
+def test_a_reply_or_a_valid_key_confirms_a_passkey() -> None:
+    org = org_from_file()
+    phone = enrollment("dan/phone", agent_key=None, voucher="dan")
+    proposal = draft_edit(org, phone)
+
+    assert find_unconfirmed_keys(proposal, org.state, org.store, [], ()) == {"dan": set(phone.keys)}
+    assert not find_unconfirmed_keys(proposal, org.state, org.store, [], replies("dan", *phone.keys))
+    assert not find_unconfirmed_keys(proposal, org.state, org.store, [phone], ())
+
+
+def test_a_reply_confirms_an_offline_key() -> None:
+    org = org_from_file()
+    offline = key("bob/offline")
+    config = replace(policy_config_of(org.state.root, org.state.policy), offline_keys={"bob": (offline,)})
+    proposal = draft_change(config, PolicyEditOptions(), [], context_of(org), at=org.now)
+
+    assert find_unconfirmed_keys(proposal, org.state, org.store, [], ()) == {"bob": {offline}}
+    assert not find_unconfirmed_keys(proposal, org.state, org.store, [], replies("bob", offline))

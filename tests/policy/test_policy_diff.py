@@ -12,6 +12,8 @@ from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy, list_keys
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.statements.policy_settings import require_settings
 from tests.harness.documents import names, revoked_keys, signer
 from tests.harness.keys import key
 from tests.policy.harness import FILE, first_proposal
@@ -215,3 +217,37 @@ def test_a_removed_key_does_not_count_as_a_new_one() -> None:
     signers = tuple(listed for listed in POLICY.signers if listed.name != "dan")
     changes = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=signers))
     assert {change.weakens for change in changes} == {False}
+
+
+def with_settings(**changes: Any) -> Policy:
+    return replace(POLICY, notes=replace(require_settings(POLICY), **changes).to_json())
+
+
+def test_an_unblocked_key_without_a_known_owner_is_reported_by_its_id() -> None:
+    key_id = key("mallory").id
+    (change,) = compare_policies(ROOT, POLICY, ROOT, with_settings(unblocks=frozenset({key_id})))
+
+    assert change.about == "unknown"
+    assert change.facts == {"fingerprint": key_id}
+
+
+def test_replacing_the_shipped_list_is_marked_as_weakening() -> None:
+    old = digest_of(b"old")
+    new = digest_of(b"new")
+    (change,) = compare_policies(ROOT, with_settings(shipped=old), ROOT, with_settings(shipped=new))
+
+    assert change.facts == {"old": old, "new": new}
+    assert change.weakens
+
+
+@pytest.mark.parametrize(
+    "root",
+    [
+        replace(ROOT, signers=(replace(ROOT.signers[0], machine=True), *ROOT.signers[1:])),
+        replace(ROOT, signers=(replace(ROOT.signers[0], roles=names("other")), *ROOT.signers[1:])),
+        replace(ROOT, quorum=(replace(ROOT.quorum[0], checks=names("scan")),)),
+        replace(ROOT, quorum=(replace(ROOT.quorum[0], role="other"),)),
+    ],
+)
+def test_a_member_or_quorum_that_the_file_cannot_express_is_reported(root: Root) -> None:
+    assert "root_unsupported" in [change.kind for change in compare_policies(ROOT, POLICY, root, POLICY)]

@@ -281,3 +281,11 @@ def test_an_unattended_edit_refuses_a_key_that_only_the_coordinator_vouches_for(
     assert holds(
         draft_edit(org, new, is_unattended=True, confirmed=read_out), "carol", "carol/2 carol/2/witness"
     )
+
+
+def test_an_enrollment_of_the_listed_keys_does_not_compete_with_a_rotation() -> None:
+    org = org_from_file()
+    listed = enrollment("dan", voucher="dan")
+    rotation = enrollment("dan/2", voucher="dan")
+
+    assert key("dan/2") in draft_edit(org, listed, rotation).policy.keys

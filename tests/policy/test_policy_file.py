@@ -3,10 +3,12 @@ from datetime import UTC, datetime
 
 import pytest
 
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.signers import Key
 from quorumseal.policy.bootstrap import read_initial_signers, suggest_policy_file
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_file_reader import read_policy_config
-from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.policy.policy_file_writer import write_offline_keys, write_policy_config, write_release_key
 from quorumseal.policy.proposal_builder import DraftBase, draft, keyring_of
 from tests.harness.documents import START
 from tests.policy.harness import FILE, JOINED, error_of, first_proposal
@@ -151,3 +153,10 @@ def test_the_suggested_policy_for_a_large_team_stays_within_the_witness_limit() 
 )
 def test_a_misspelled_required_key_is_named_instead_of_the_missing_one(file: str, unknown: str) -> None:
     assert f"{unknown} is not a known field" in error_of(lambda: read_policy_config(file))
+
+
+def test_a_key_of_an_unknown_scheme_is_written_as_unusable() -> None:
+    unknown = Key(scheme="future", public="AAAA")
+
+    assert write_offline_keys("bob", [unknown]) == 'bob = ["unusable"]\n'
+    assert 'key = "unusable"' in write_release_key(ReleaseKey(key=unknown, products=frozenset({"widget"})))

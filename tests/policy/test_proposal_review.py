@@ -12,11 +12,19 @@ from quorumseal.messages.policy_summary import list_keys
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.bootstrap import draft_log_change
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_and_release_history import UNKNOWN_OWNER
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.policy_file_reader import read_policy_config
-from quorumseal.policy.proposal_checks import check_sponsored
-from quorumseal.policy.proposal_review import ProposalReview, missing_signatures, review_change
+from quorumseal.policy.policy_warnings import find_jobs_without_account, find_warnings
+from quorumseal.policy.proposal_checks import check_change, check_sponsored
+from quorumseal.policy.proposal_review import (
+    ProposalReview,
+    missing_signatures,
+    owners_of_unseen_blocks,
+    review_change,
+)
 from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.policy_settings import discarded_of
 from tests.harness.documents import DAY, names, revoked_keys
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
@@ -187,3 +195,48 @@ def test_a_logs_verification_code_includes_its_size_and_differs_between_historie
     )
     assert sizes == (str(one.state.size),) * 2
     assert codes[0] != codes[1]
+
+
+def test_unreadable_settings_cause_no_warning_about_jobs() -> None:
+    policy = replace(org_from_file().state.policy, notes={"future_setting": True})
+    assert list(find_jobs_without_account(policy)) == []
+
+
+def test_an_administrator_with_a_spare_key_is_not_told_to_get_one() -> None:
+    org = org_from_file(FILE.replace('["alice", "bob", "carol"]', '["alice", "bob"]'))
+    apply_edit(org, enrollment("bob/2", voucher="bob", agent_key=key("bob/witness"), is_spare=True))
+
+    warnings = find_warnings(org.state.root, org.state.policy, at=org.now)
+    assert [warning.facts["names"] for warning in warnings if warning.kind == "no_spare_keys"] == [["alice"]]
+
+
+def test_a_new_log_can_list_discarded_versions() -> None:
+    org = org_from_file()
+    discarded = frozenset({"widget@1.0"})
+    proposal = draft_log_change(
+        org.state, org.store, origin="acme/2", log_key=key("log/2"), at=org.now, discarded=discarded
+    )
+
+    check_change(proposal, context_of(org), at=org.now)
+    assert discarded_of(proposal.policy) == discarded
+
+
+def test_a_block_of_a_key_that_was_never_listed_has_an_unknown_owner() -> None:
+    org = org_from_file()
+    blocked = frozenset({key("mallory").id})
+    proposal = draft_log_change(
+        org.state, org.store, origin="acme/2", log_key=key("log/2"), at=org.now, also_blocked=blocked
+    )
+
+    assert owners_of_unseen_blocks(proposal.policy, context_of(org)) == {UNKNOWN_OWNER}
+
+
+def test_a_warning_that_two_rules_cause_is_reported_once() -> None:
+    org = org_from_file()
+    release, _, emergency = org.state.policy.rules
+    for_gadget = replace(emergency, requester_counts=False)
+    for_widget = replace(for_gadget, products=frozenset({"widget"}))
+    policy = replace(org.state.policy, rules=(release, for_gadget, for_widget))
+
+    kinds = [warning.kind for warning in find_warnings(org.state.root, policy, at=org.now)]
+    assert kinds.count("break_glass_no_easier") == 1

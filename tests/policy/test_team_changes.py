@@ -30,6 +30,7 @@ from quorumseal.policy.team_changes import (
     set_roles,
 )
 from quorumseal.rules.proposals import Enrollment, Proposal, can_add_signature
+from quorumseal.statements.policy_settings import Target
 from tests.harness.documents import names
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
@@ -308,3 +309,23 @@ def test_the_summary_of_a_proposal_shows_no_fingerprint() -> None:
 def test_a_reset_for_a_misspelled_name_says_that_there_is_no_such_signer() -> None:
     state = org_from_file().state
     assert "no signer named bpb" in error_of(lambda: check_can_reset(state.root, state.policy, "bpb"))
+
+
+def test_setting_or_removing_an_account_keeps_the_other_accounts() -> None:
+    def numbers(config: PolicyConfig) -> list[str]:
+        return [account.number for account in config.settings.accounts or ()]
+
+    config = config_of(org_from_file(WITH_JOB))
+    config = set_accounts(config, "alice", {"github.com": "6"})
+    config = set_accounts(config, "bob", {"gitlab.com": "8"})
+
+    assert numbers(config) == ["6", "7", "8"]
+    assert numbers(remove_signers(config, {"bob"})) == ["6"]
+
+
+def test_a_departure_keeps_the_targets_of_other_publishers() -> None:
+    config = config_of(org_from_file())
+    target = Target(name="index", product="widget", files=("*.whl",), publisher="ci", manual=True)
+    config = replace(config, settings=replace(config.settings, targets=(target,)))
+
+    assert remove_signers(config, {"dan"}).settings.targets == (target,)

@@ -8,10 +8,10 @@ import pytest
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, warning, write_findings
 from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.next_steps import PendingAction
-from quorumseal.record.release_record import ReleaseRecord, digests_to_read
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, find_ratification_veto
 from quorumseal.record.request_summary import RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.attachments import Attachment
@@ -406,3 +406,41 @@ def test_the_everyone_role_is_labeled_so_that_it_cannot_be_read_as_all_people() 
         RoleRecord(role=name, threshold=2, approvals=(), pending_approvers=()) for name in ("everyone", "qa")
     )
     assert [role.label for role in roles] == ["any person", "qa"]
+
+
+def test_findings_that_are_too_large_to_cache_are_read() -> None:
+    org = InMemoryOrg()
+    findings = tuple(warning(f"code-{number}", "Suspicious", ["x" * 200] * 10) for number in range(10))
+    digest = org.attach(write_findings(findings))
+
+    assert AttachmentSet(org.attachments).read_findings(digest) == findings
+
+
+def test_a_release_no_longer_awaits_someone_who_has_approved() -> None:
+    org = InMemoryOrg()
+    org.approve(org.submit_request(), "alice")
+
+    assert org.record().awaits("carol")
+    assert not org.record().awaits("alice")
+
+
+def test_an_approved_emergency_is_no_longer_in_its_veto_window() -> None:
+    org = InMemoryOrg()
+    emergency = org.release("1.0", "break-glass")
+
+    assert not org.record().request(emergency.digest).is_in_veto_window
+
+
+def test_the_timeline_does_not_call_an_approvers_cancellation_a_rejection() -> None:
+    org = InMemoryOrg()
+    org.cancel(org.submit_request(), "carol")
+
+    assert [event.description for event in org.record().timeline if event.signer == "carol"] == ["canceled"]
+
+
+def test_the_record_names_who_rejected_a_ratification() -> None:
+    org = InMemoryOrg()
+    org.release("1.0", "break-glass")
+    org.reject(org.submit_request(), "dan")
+
+    assert find_ratification_veto(org.record().requests) == ("dan",)
