@@ -5,13 +5,14 @@ import pytest
 
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
-from quorumseal.policy.bootstrap import read_initial_signers, suggest_policy_file
+from quorumseal.policy.bootstrap import draft_first_policy, read_initial_signers, suggest_policy_file
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_offline_keys, write_policy_config, write_release_key
 from quorumseal.policy.proposal_builder import DraftBase, draft, keyring_of
 from tests.harness.documents import START
-from tests.policy.harness import FILE, JOINED, error_of, first_proposal
+from tests.harness.keys import key
+from tests.policy.harness import FILE, JOINED, enrollment, error_of, first_proposal
 
 TOP = 'organization = "acme"'
 
@@ -160,3 +161,13 @@ def test_a_key_of_an_unknown_scheme_is_written_as_unusable() -> None:
 
     assert write_offline_keys("bob", [unknown]) == 'bob = ["unusable"]\n'
     assert 'key = "unusable"' in write_release_key(ReleaseKey(key=unknown, products=frozenset({"widget"})))
+
+
+def test_a_first_policy_skips_the_keys_that_an_enrollment_lacks() -> None:
+    enrollments = [enrollment(name) for name in JOINED]
+    enrollments += [enrollment("dan/2", key=None), enrollment("rita/2", agent_key=None)]
+    proposal = draft_first_policy(FILE, enrollments, origin="acme/1", log_key=key("log"), at=START)
+
+    keyring = keyring_of(proposal.policy)
+    assert keyring.keys_of("dan") == enrollment("dan").keys
+    assert keyring.agents["rita"] == key("rita/witness")

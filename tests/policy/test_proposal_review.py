@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+from datetime import timedelta
+
 import pytest
 
 from quorumseal.frozen import replace
@@ -13,6 +15,7 @@ from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.bootstrap import draft_log_change
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import UNKNOWN_OWNER
+from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_warnings import find_jobs_without_account, find_warnings
@@ -240,3 +243,21 @@ def test_a_warning_that_two_rules_cause_is_reported_once() -> None:
 
     kinds = [warning.kind for warning in find_warnings(org.state.root, policy, at=org.now)]
     assert kinds.count("break_glass_no_easier") == 1
+
+
+def test_a_requirement_for_fewer_signatures_does_not_hide_one_for_more() -> None:
+    org = org_from_file()
+    config = replace(policy_config_of(org.state.root, org.state.policy), root_threshold=3)
+    proposal = draft_change(config, PolicyEditOptions(), [], context_of(org), at=org.now)
+
+    assert [required.threshold for required in missing_signatures(proposal, org.state)] == [3]
+
+
+@pytest.mark.parametrize(("days", "is_warned"), [(0, True), (30, False)])
+def test_a_new_log_key_loses_only_a_bundle_that_could_still_be_witnessed(days: int, is_warned: bool) -> None:
+    org = org_from_file()
+    org.release(witness="")
+    proposal = draft_log_change(org.state, org.store, origin="acme/1", log_key=key("log/2"), at=org.now)
+
+    warnings = review_change(proposal, context_of(org), at=org.now + timedelta(days=days)).warnings
+    assert any(warning.kind == "bundles_lost" for warning in warnings) == is_warned

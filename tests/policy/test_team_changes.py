@@ -329,3 +329,8 @@ def test_a_departure_keeps_the_targets_of_other_publishers() -> None:
     config = replace(config, settings=replace(config.settings, targets=(target,)))
 
     assert remove_signers(config, {"dan"}).settings.targets == (target,)
+
+
+def test_a_job_does_not_restrict_a_release_rule_under_which_it_cannot_request() -> None:
+    rule = '[[rule]]\naction = "release"\nproducts = ["docs"]\nquorum = { security = 1 }\n'
+    assert "docs" in org_from_file(WITH_JOB + rule).state.policy.rules[-1].products

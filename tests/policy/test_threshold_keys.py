@@ -19,7 +19,13 @@ from quorumseal.policy.policy_warnings import find_warnings
 from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.proposal_review import review_change
 from quorumseal.policy.report_types import unsafe
-from quorumseal.policy.threshold_keys import ProductTerms, find_holder_effects, find_unaccepted
+from quorumseal.policy.threshold_keys import (
+    ProductTerms,
+    find_holder_effects,
+    find_release_key_warnings,
+    find_unaccepted,
+    find_weak_keys,
+)
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import (
     PublicShare,
@@ -345,3 +351,10 @@ def test_a_new_source_or_image_location_of_the_product_needs_acceptance(org: InM
     others = (PYPI, replace(image, name="other", product="gadget"))
     unrelated = with_settings(accepted, sources=(replace(source, product="gadget"),), targets=others)
     assert unaccepted(accepted, unrelated) == []
+
+
+def test_a_key_without_a_release_rule_gets_no_warning_about_its_quorum() -> None:
+    policy = replace(draft_shared(org_from_file()).policy, rules=())
+
+    assert list(find_weak_keys(policy)) == []
+    assert list(find_release_key_warnings(policy, policy)) == []

@@ -26,6 +26,7 @@ from tests.harness.documents import (
     rejection,
     revoked_keys,
     rule,
+    signer,
     subject,
 )
 from tests.harness.findings import BUILT, SCRIPT, org_with_findings
@@ -444,3 +445,14 @@ def test_the_record_names_who_rejected_a_ratification() -> None:
     org.reject(org.submit_request(), "dan")
 
     assert find_ratification_veto(org.record().requests) == ("dan",)
+
+
+def test_a_record_does_not_name_the_key_type_of_a_blocked_approval() -> None:
+    others = [listed for listed in POLICY.signers if listed.name != "dan"]
+    org = InMemoryOrg(signers=(*others, signer("dan dan/stick", "security")))
+    request = org.approve(org.submit_request(), "dan/stick")
+    org.block("dan", "alice bob", keys=frozenset({key("dan/stick").id}))
+    org.wait(MINUTE)
+    org.approve(request, "dan")
+
+    assert dict(org.record().request(request.digest).key_kinds)["dan"].text == "software key"
