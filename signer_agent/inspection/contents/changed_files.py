@@ -20,13 +20,8 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, size_text
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
 from signer_agent.inspection.formats.source_code import is_code, is_test
-from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
-from signer_agent.inspection.observations import (
-    Detail,
-    Observation,
-    observe,
-    observe_new,
-)
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Obstacle, Versions
+from signer_agent.inspection.observations import Detail, Observation, observe, observe_new
 
 MAX_DIFF_WEIGHT: Final = 24 << 20
 """The budget of a diff, in the unit of ``ContainedFile.weight``. It holds about 350,000 typical lines."""
@@ -48,8 +43,11 @@ class FileChange(Frozen):
     @property
     def contents(self) -> ContainedFile | None:
         """The new version of the file, if it is a regular file whose bytes have changed."""
-        is_same = self.new is None or self.new.link or (self.old and self.old.has_contents_of(self.new))
-        return None if is_same else self.new
+        if self.new is None or self.new.link:
+            return None
+        if self.old and self.old.has_contents_of(self.new):
+            return None
+        return self.new
 
     @property
     def old_text(self) -> ContainedFile | None:
@@ -86,62 +84,87 @@ class ReleaseComparer:
         """Return an artifact's findings, and its changed files in the order in which they get room."""
         if old and old.format is new.format is ArchiveFormat.FILE:  # The caller has already paired these.
             old = replace(old, files=dict(zip(new.files, old.files.values(), strict=False)))
+
         observations = compare_inventories(old, new, self._versions, until=self.until)
-        changes = [*map(self._reserve, _list_changes(old, new))]
-        observations += [*self._name_gaps(old, changes), _count(old, new, changes)]
+        changes = [self._reserve(change) for change in _list_changes(old, new)]
+        observations += self._name_gaps(old, changes)
+        observations.append(_count(old, new, changes))
         return sorted(observations, key=lambda observation: observation.severity.rank), changes
 
     def _reserve(self, change: FileChange) -> FileChange:
         if change.contents is None or change.contents.obstacle:
             return change
+
         if change.digests not in self._reserved:
-            weight = change.contents.weight + (change.old_text.weight if change.old_text else 0)
+            weight = change.contents.weight
+            if change.old_text:
+                weight += change.old_text.weight
             if weight > self._room:
                 return change
             self._room -= weight
             self._reserved.add(change.digests)
+
         return replace(change, has_room=True)
 
     def _name_gaps(self, old: Inventory | None, changes: list[FileChange]) -> Iterator[Observation]:
         """Name each file that the diff cannot show, in a warning if that is new for the file."""
-        newly = list[Detail]()
-        others = list[Detail]()
+        new_gaps = list[Detail]()
+        other_gaps = list[Detail]()
         for change in changes:
-            if change.contents and not change.has_room:
-                obstacle = change.contents.obstacle
-                name = change.name
-                was = change.old or (old.files.get(self._versions.previous_name(name)) if old else None)
-                if obstacle is None:  # Large releases often have more documents and tests than surely fit.
-                    is_new = (is_code(name) and not is_test(name)) or bool(_METADATA.search(name))
-                else:  # A first release has nothing to compare with, so only its code deserves a warning.
-                    is_new = is_code(name) if self._is_first else not (was and was.obstacle)
-                (newly if is_new else others).append(Detail(name, note=obstacle or _NO_ROOM))
-        if newly:
+            if change.contents is None or change.has_room:
+                continue
+
+            obstacle = change.contents.obstacle
+            gap = Detail(change.name, note=obstacle or _NO_ROOM)
+            if self._is_new_gap(change, obstacle, old):
+                new_gaps.append(gap)
+            else:
+                other_gaps.append(gap)
+
+        if new_gaps:
             yield observe_new(
                 Severity.WARNING,
                 CANNOT_SHOW,
                 "files that the diff cannot show",
-                newly,
+                new_gaps,
                 adjective="New or previously readable",
             )
-        if others:
+        if other_gaps:
             yield observe_new(
                 Severity.UNKNOWN,
                 NOT_INSPECTED,
                 "files that were not inspected",
-                others,
+                other_gaps,
                 adjective="New or changed",
             )
 
+    def _is_new_gap(self, change: FileChange, obstacle: Obstacle | None, old: Inventory | None) -> bool:
+        """Return whether a file that the diff cannot show deserves a warning."""
+        name = change.name
+        if obstacle is None:  # Large releases often have more documents and tests than surely fit.
+            is_product_code = is_code(name) and not is_test(name)
+            return is_product_code or bool(_METADATA.search(name))
+
+        # A first release has nothing to compare with, so only its code deserves a warning.
+        if self._is_first:
+            return is_code(name)
+
+        old_file = change.old
+        if old_file is None and old is not None:
+            old_file = old.files.get(self._versions.previous_name(name))
+        return old_file is None or old_file.obstacle is None
+
 
 def _list_changes(old: Inventory | None, new: Inventory) -> list[FileChange]:
-    before = old.files if old else {}
-    pairs = ((name, before.get(name), new.files.get(name)) for name in before.keys() | new.files.keys())
-    changes = (
-        FileChange(name=name, old=was, new=now)
-        for name, was, now in pairs
-        if not (was and now and was.is_installed_like(now))
-    )
+    old_files = old.files if old else {}
+    changes = []
+    for name in old_files.keys() | new.files.keys():
+        old_file = old_files.get(name)
+        new_file = new.files.get(name)
+        is_unchanged = old_file and new_file and old_file.is_installed_like(new_file)
+        if not is_unchanged:
+            changes.append(FileChange(name=name, old=old_file, new=new_file))
+
     return sorted(
         changes,
         key=lambda change: (not _METADATA.search(change.name), reading_order(change.name), change.name),
@@ -150,7 +173,9 @@ def _list_changes(old: Inventory | None, new: Inventory) -> list[FileChange]:
 
 def reading_order(name: str) -> tuple[bool, bool]:
     """Return a sort key that puts code first, and metadata that a build generates last."""
-    return _GENERATED.search(name) is not None, is_test(name) or not is_code(name)
+    is_generated = _GENERATED.search(name) is not None
+    is_product_code = not is_test(name) and is_code(name)
+    return is_generated, not is_product_code
 
 
 def _count(old: Inventory | None, new: Inventory, changes: list[FileChange]) -> Observation:
@@ -158,9 +183,11 @@ def _count(old: Inventory | None, new: Inventory, changes: list[FileChange]) -> 
     size = _total_size(new)
     if old is None:
         return observe(Severity.FACT, "files", f"{count}, {size}")
+
     added = len(new.files.keys() - old.files.keys())
     removed = len(old.files.keys() - new.files.keys())
-    counts = f"{len(changes) - added - removed} changed, {added} added, {removed} removed"
+    changed = len(changes) - added - removed
+    counts = f"{changed} changed, {added} added, {removed} removed"
     return observe(Severity.FACT, "files", f"{count} ({counts}), {size} (previously {_total_size(old)})")
 
 

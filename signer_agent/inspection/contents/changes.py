@@ -14,11 +14,7 @@ from signer_agent.inspection.formats.debian_package import list_followed_links
 from signer_agent.inspection.installers import npm
 from signer_agent.inspection.installers.controlling_files import compare_controlling_files
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
-from signer_agent.inspection.observations import (
-    Observation,
-    observe,
-    observe_new,
-)
+from signer_agent.inspection.observations import Observation, observe, observe_new
 
 NEW_ADDRESS: Final = "new-address"
 _VERSION_SUFFIX: Final = re.compile(r"(?:^|[-_./])v?\d.*", re.DOTALL)
@@ -36,14 +32,18 @@ def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> l
     old = old or Inventory(format=new.format)
     observations = [
         *_check_structure(old, new),
+        *_check_privileges(old, new),
+        *_check_top_directory(old, new),
         *compare_controlling_files(old, new, versions),
         *_check_npm_publication(old, new),
         *_find_saved_image(new),
     ]
+
     if addresses := sorted(new.addresses - old.addresses):
         observations.append(
             observe_new(Severity.WARNING, NEW_ADDRESS, "network addresses in the code", addresses)
         )
+
     return sorted(observations, key=lambda observation: observation.severity.rank)
 
 
@@ -52,57 +52,66 @@ def _check_structure(old: Inventory, new: Inventory) -> Iterator[Observation]:
     if new.incomplete:
         yield observe(Severity.CRITICAL, "unreadable", f"Cannot fully inspect the artifact: {new.incomplete}")
     if old.incomplete:
-        yield observe(
-            Severity.CRITICAL,
-            "baseline-unreadable",
-            f"Cannot fully inspect the previous release: {old.incomplete}",
-        )
+        text = f"Cannot fully inspect the previous release: {old.incomplete}"
+        yield observe(Severity.CRITICAL, "baseline-unreadable", text)
+
     if new.outside:
         text = "Paths that lead outside the directory where the archive is unpacked"
         yield observe(Severity.CRITICAL, "writes-outside", text, new.outside)
-    if links := [*list_followed_links(old, new)]:
+    if links := list(list_followed_links(old, new)):
         text = "An upgrade follows these symbolic links from the previous release and writes to their targets"
         yield observe(Severity.CRITICAL, "follows-old-link", text, links)
+
     if new.misleading:
-        yield observe(
-            Severity.CRITICAL, "hidden-names", "File names that contain invisible characters", new.misleading
-        )
+        text = "File names that contain invisible characters"
+        yield observe(Severity.CRITICAL, "hidden-names", text, new.misleading)
     if new.duplicates:
         text = "Duplicate file names, so installers may keep different files"
         yield observe(Severity.CRITICAL, "duplicate-names", text, new.duplicates)
+
+
+def _check_privileges(old: Inventory, new: Inventory) -> Iterator[Observation]:
+    """Report the programs that run with extra privileges, unless they already did."""
     privileged = {name for name, file in old.files.items() if file.is_set_uid}
-    if programs := [name for name, file in new.files.items() if file.is_set_uid and name not in privileged]:
+    programs = [name for name, file in new.files.items() if file.is_set_uid and name not in privileged]
+    if programs:
         text = "setuid or similar programs, which give any user extra privileges, often those of root"
         yield observe_new(Severity.CRITICAL, "set-uid", text, programs)
-    # The names in an inventory omit this directory, so the list of changed files does not show the move.
-    tops = old.top_directory, new.top_directory
-    if old.files and not new.incomplete and len({_VERSION_SUFFIX.sub("*", top) for top in tops}) > 1:
-        move = " -> ".join(top or "(none)" for top in tops)
-        yield observe(
-            Severity.WARNING,
-            "top-directory",
-            "The top-level directory has changed, so every file has moved",
-            [move],
-        )
+
+
+def _check_top_directory(old: Inventory, new: Inventory) -> Iterator[Observation]:
+    """Report a top-level directory whose name has changed in more than its version.
+
+    The names in an inventory omit this directory, so the list of changed files does not show the move.
+    """
+    if not old.files or new.incomplete:
+        return
+
+    if _VERSION_SUFFIX.sub("*", old.top_directory) != _VERSION_SUFFIX.sub("*", new.top_directory):
+        text = "The top-level directory has changed, so every file has moved"
+        move = f"{old.top_directory or '(none)'} -> {new.top_directory or '(none)'}"
+        yield observe(Severity.WARNING, "top-directory", text, [move])
 
 
 def _check_npm_publication(old: Inventory, new: Inventory) -> Iterator[Observation]:
     """Report what could make ``npm publish`` leak the publisher's token or one of its files."""
-    before, manifest = (npm.read_manifest(side.texts.get("package.json", "")) for side in (old, new))
+    old_manifest = npm.read_manifest(old.texts.get("package.json", ""))
+    manifest = npm.read_manifest(new.texts.get("package.json", ""))
     if not manifest:
         return
-    if unusual := npm.list_unusual_publish_settings(manifest) - npm.list_unusual_publish_settings(before):
+
+    unusual = npm.list_unusual_publish_settings(manifest) - npm.list_unusual_publish_settings(old_manifest)
+    if unusual:
         text = "settings in package.json could make npm publish send the token or the package elsewhere"
         yield observe_new(Severity.CRITICAL, "publish-config", text, sorted(unusual))
+
     text = "npm would publish the package with this name and version"
     yield observe(Severity.FACT, npm.PUBLICATION, text, npm.describe_publication(manifest))
-    if git := [name for name in new.files if ".git" in re.split(r"[/\\]", name.lower())]:
-        yield observe(
-            Severity.CRITICAL,
-            "npm-git",
-            "Git metadata can make npm publish a local file, such as a token",
-            git,
-        )
+
+    git_files = [name for name in new.files if ".git" in re.split(r"[/\\]", name.lower())]
+    if git_files:
+        text = "Git metadata can make npm publish a local file, such as a token"
+        yield observe(Severity.CRITICAL, "npm-git", text, git_files)
 
 
 def _find_saved_image(new: Inventory) -> Iterator[Observation]:
@@ -114,6 +123,7 @@ def _find_saved_image(new: Inventory) -> Iterator[Observation]:
     has_index = new.files.keys() & {"oci-layout", "index.json", "manifest.json", "repositories"}
     # Docker's oldest format has no index, and only a directory for each layer.
     has_layer = any(re.fullmatch(r"([^/]+/)?layer\.tar", name) for name in new.files)
+
     if (is_flat_tar and has_index) or has_layer:
         text = "The archive may hold a container image, whose contents were not inspected"
         yield observe(Severity.UNKNOWN, "saved-image", text)

@@ -35,7 +35,8 @@ def read_inventory_bytes(data: bytes) -> Inventory:
     inflater = zlib.decompressobj()
     try:
         unpacked = inflater.decompress(data, MAX_ENCODED_BYTES)
-        if not inflater.eof or inflater.unused_data or not unpacked.startswith(_HEADER):
+        is_one_whole_stream = inflater.eof and not inflater.unused_data
+        if not is_one_whole_stream or not unpacked.startswith(_HEADER):
             raise ValueError("the inventory is corrupt or too large")
         return msgpack.decode(memoryview(unpacked)[len(_HEADER) :], type=Inventory)
     except (zlib.error, DecodeError, RecursionError) as error:
@@ -60,6 +61,7 @@ class InventoryCache:
         """Return the inventory that is cached under ``key``, or None if it is missing or corrupt."""
         if self._directory is None:
             return None
+
         file = self._directory / key
         with suppress(OSError):
             try:
@@ -67,6 +69,7 @@ class InventoryCache:
             except ValueError:
                 file.unlink()  # Without the cache file, the next review searches for the artifact again.
                 return None
+
             os.utime(file)  # Eviction removes the file with the oldest modification time.
             return inventory
         return None
@@ -75,10 +78,14 @@ class InventoryCache:
         """Cache an inventory unless it is incomplete or too large. Write errors are ignored."""
         if self._directory is None or inventory.incomplete:
             return
+
         data = write_inventory(inventory)
         with suppress(OSError, QuorumsealError):
             self._directory.mkdir(mode=0o700, exist_ok=True)
             if len(data) <= MAX_INVENTORY_BYTES:
                 replace_file(str(self._directory / key), data)
-            if len(files := [*self._directory.iterdir()]) > MAX_INVENTORIES:
-                min(files, key=lambda file: file.stat().st_mtime).unlink()
+
+            files = list(self._directory.iterdir())
+            if len(files) > MAX_INVENTORIES:
+                least_recently_used = min(files, key=lambda file: file.stat().st_mtime)
+                least_recently_used.unlink()

@@ -22,10 +22,7 @@ from signer_agent.inspection.findings import NOT_ASSESSED
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.installers.npm import PUBLICATION
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
-from signer_agent.inspection.observations import (
-    Observation,
-    observe,
-)
+from signer_agent.inspection.observations import Observation, observe
 
 _INDEXES: Final = ("npm:", "pypi:")
 
@@ -38,29 +35,38 @@ def compare_release(inputs: InspectionInput, *, until: float) -> Iterator[Findin
         until: The deadline, as a value of ``time.monotonic``.
     """
     cache = InventoryCache(inputs.memory)
-    baseline = inputs.baseline
     pairs = match_artifacts(inputs)
     comparer = make_comparer(inputs, until=until)
+
     yield NOT_ASSESSED
-    if inputs.is_first:
-        yield fact("no-baseline", "There is no earlier release to compare with")
-    elif baseline is None:
-        message = "There is no valid earlier release to compare with, so all contents are treated as new"
-        yield fact("no-baseline", message)
-    else:
-        approvers = names_text(baseline.approvers, limit=len(baseline.approvers))
-        yield fact("baseline", f"The previous release is {baseline.version}, approved by {approvers}")
+    yield _describe_baseline(inputs)
+
     for artifact in _files_in(inputs.artifacts):
-        found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, comparer)
         label = artifact.name if len(inputs.artifacts) > 1 else None
-        for observation in found:
+        for observation in _compare_file(inputs, artifact, pairs.get(artifact.name), cache, comparer):
             yield observation.to_finding(label)
-    paired = {file.name for file in pairs.values()}
-    if gone := [
-        file.name for file in _files_in(baseline.artifacts if baseline else ()) if file.name not in paired
-    ]:
-        yield fact("removed-artifact", "Files of the previous release that this release does not have", gone)
+
+    if inputs.baseline:
+        paired = {file.name for file in pairs.values()}
+        removed = [file.name for file in _files_in(inputs.baseline.artifacts) if file.name not in paired]
+        if removed:
+            message = "Files of the previous release that this release does not have"
+            yield fact("removed-artifact", message, removed)
+
     yield from _report_images(inputs)
+
+
+def _describe_baseline(inputs: InspectionInput) -> Finding:
+    if inputs.is_first:
+        return fact("no-baseline", "There is no earlier release to compare with")
+
+    baseline = inputs.baseline
+    if baseline is None:
+        message = "There is no valid earlier release to compare with, so all contents are treated as new"
+        return fact("no-baseline", message)
+
+    approvers = names_text(baseline.approvers, limit=len(baseline.approvers))
+    return fact("baseline", f"The previous release is {baseline.version}, approved by {approvers}")
 
 
 def make_comparer(inputs: InspectionInput, *, until: float) -> ReleaseComparer:
@@ -83,38 +89,45 @@ def _compare_file(
     new = _find_inventory(artifact, cache, comparer)
     if new is None:
         return  # The agent's review already warns about release files that are not available locally.
-    old = _find_inventory(earlier, cache, comparer) if earlier else None
-    if inputs.baseline and earlier is None:
-        yield observe(
-            Severity.WARNING,
-            "new-artifact",
-            f"New release file that was not in version {inputs.baseline.version}",
-        )
-    found, _ = comparer.compare(old, new)
+
+    old = None
+    if earlier:
+        old = _find_inventory(earlier, cache, comparer)
+    elif inputs.baseline:
+        message = f"New release file that was not in version {inputs.baseline.version}"
+        yield observe(Severity.WARNING, "new-artifact", message)
+
+    observations, _ = comparer.compare(old, new)
     if inputs.baseline and earlier and old is None:
         message = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
         # For a file that is not an archive and has no warnings, a comparison would add little but its size.
-        has_warning = any(observation.to_finding().is_warning for observation in found)
+        has_warning = any(observation.to_finding().is_warning for observation in observations)
         is_plain = new.format is ArchiveFormat.FILE and not has_warning
-        yield observe(Severity.FACT if is_plain else Severity.WARNING, "baseline-missing", message)
-    yield from reassess(found, inputs, artifact, is_compared=old is not None)
+        severity = Severity.FACT if is_plain else Severity.WARNING
+        yield observe(severity, "baseline-missing", message)
+
+    yield from reassess(observations, inputs, artifact, is_compared=old is not None)
 
 
 def reassess(
     observations: Sequence[Observation], inputs: InspectionInput, artifact: LocalFile, *, is_compared: bool
 ) -> Iterator[Observation]:
     """Yield an artifact's findings, adjusted for what the request and the log say about the release."""
-    name = PurePosixPath(artifact.name).name
     contents = [observation for observation in observations if observation.code != PUBLICATION]
     if inputs.is_first:
-        packages = (re.split("[:/]", place)[-1] for place in inputs.locations if place.startswith(_INDEXES))
+        locations = [location for location in inputs.locations if location.startswith(_INDEXES)]
+        packages = [re.split("[:/]", location)[-1] for location in locations]
         yield from reassess_first_release(contents, [inputs.product, *packages])
     elif not is_compared and artifact.name in match_artifacts(inputs):
         yield from reassess_uncompared(contents)
     else:
         yield from contents
+
     # Other archives, such as source distributions, can contain a package.json that is never published.
-    for observation in observations if name.endswith(".tgz") else ():
+    if not PurePosixPath(artifact.name).name.endswith(".tgz"):
+        return
+
+    for observation in observations:
         if observation.code == PUBLICATION:
             publication = [detail.text for detail in observation.details]
             yield from _check_publication(publication, inputs, is_compared=is_compared)
@@ -130,29 +143,33 @@ def _check_publication(
     package must be named after the product.
     """
     name, version, *settings = publication
-    is_named_like_product = is_compared or name.rpartition("/")[2] == inputs.product
     locations = [location for location in inputs.locations if location.startswith("npm:")]
-    if not (f"npm:{name}" in locations if locations else is_named_like_product):
-        settings.insert(0, f"name: {name}")
+    if locations:
+        is_name_expected = f"npm:{name}" in locations
+    else:
+        unscoped_name = name.rpartition("/")[2]
+        is_name_expected = is_compared or unscoped_name == inputs.product
+
+    unexpected = []
     if version.removeprefix("v") != inputs.version.removeprefix("v"):
-        settings.insert(0, f"version: {version}")
-    if settings:
-        yield observe(
-            Severity.WARNING,
-            "npm-publish",
-            "npm publish would use these values instead of the request's",
-            settings,
-        )
+        unexpected.append(f"version: {version}")
+    if not is_name_expected:
+        unexpected.append(f"name: {name}")
+    unexpected += settings
+
+    if unexpected:
+        message = "npm publish would use these values instead of the request's"
+        yield observe(Severity.WARNING, "npm-publish", message, unexpected)
 
 
 def _find_inventory(
     artifact: LocalFile, cache: InventoryCache, comparer: ReleaseComparer
 ) -> Inventory | None:
-    found = cache.find(artifact.key)
-    if found is None and artifact.path is not None:
-        found = comparer.read(artifact.path, PurePosixPath(artifact.name).name)
-        cache.keep(artifact.key, found)
-    return found
+    inventory = cache.find(artifact.key)
+    if inventory is None and artifact.path is not None:
+        inventory = comparer.read(artifact.path, PurePosixPath(artifact.name).name)
+        cache.keep(artifact.key, inventory)
+    return inventory
 
 
 def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
@@ -163,15 +180,17 @@ def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
     """
     if inputs.baseline is None:
         return {}
-    named = _by_unversioned_name(inputs.baseline.artifacts, inputs.baseline.version)
+
+    old = _by_unversioned_name(inputs.baseline.artifacts, inputs.baseline.version)
     new = _by_unversioned_name(inputs.artifacts, inputs.version)
-    found = {file.name: named[name] for name, file in new.items() if name in named}
-    left = [file for file in _files_in(inputs.artifacts) if file.name not in found]
-    rest = [file for name, file in named.items() if name not in new]
-    is_only_pair = len(left) == len(rest) == 1
-    if is_only_pair and _extension_of(left[0].name) == _extension_of(rest[0].name):
-        found[left[0].name] = rest[0]
-    return found
+    pairs = {file.name: old[name] for name, file in new.items() if name in old}
+
+    unmatched_new = [file for file in _files_in(inputs.artifacts) if file.name not in pairs]
+    unmatched_old = [file for name, file in old.items() if name not in new]
+    is_only_pair = len(unmatched_new) == len(unmatched_old) == 1
+    if is_only_pair and _extension_of(unmatched_new[0].name) == _extension_of(unmatched_old[0].name):
+        pairs[unmatched_new[0].name] = unmatched_old[0]
+    return pairs
 
 
 def _extension_of(name: str) -> str:
@@ -187,15 +206,17 @@ def _by_unversioned_name(artifacts: Sequence[LocalFile], version: str) -> dict[s
 def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
     """Say that images are not inspected, and warn about an image or a platform that the baseline lacks."""
     images = _platforms_by_image(inputs.artifacts)
-    baseline = inputs.baseline
     if images:
         text = "The contents of container images were not inspected"
         yield unchecked("image-not-inspected", text, tuple(images))
+
+    baseline = inputs.baseline
     if baseline is None:
         return
     earlier = _platforms_by_image(baseline.artifacts)
     if len(images) == len(earlier) == 1:  # A release's only image may have moved to another repository.
         earlier = dict(zip(images, earlier.values(), strict=True))
+
     for name, platforms in images.items():
         if name not in earlier:
             yield warning("new-artifact", f"New image that was not in version {baseline.version}", [name])

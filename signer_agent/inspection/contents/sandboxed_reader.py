@@ -20,12 +20,7 @@ from signer_agent.inspection.contents.inventory_storage import read_inventory_by
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
 from signer_agent.inspection.formats.file_collector import FileSelection
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
-from signer_agent.inspection.observations import (
-    Observation,
-    observe,
-    read_observations,
-    write_observations,
-)
+from signer_agent.inspection.observations import Observation, observe, read_observations, write_observations
 from signer_agent.inspection.sandbox import run_sandboxed
 
 MAX_MEMORY_BYTES: Final = 256 << 20
@@ -67,8 +62,11 @@ def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until
     Files that could not be read are omitted.
     """
     selection = FileSelection(files)
+    if not selection.sizes:
+        return {}
+
     read = partial(_extract_files, name, selection)
-    answer = BytesIO(_read_sandboxed(path, read, until) if selection.sizes else b"")
+    answer = BytesIO(_read_sandboxed(path, read, until))
     while length := answer.read(_LENGTH_BYTES):
         content = answer.read(int.from_bytes(length))
         selection.offer(hashlib.sha256(content).hexdigest(), content)

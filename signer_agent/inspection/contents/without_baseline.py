@@ -15,9 +15,7 @@ from quorumseal.record.finding_types import CANNOT_SHOW
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changes import NEW_ADDRESS
 from signer_agent.inspection.installers.controlling_files import CONTROLLING_FILE
-from signer_agent.inspection.observations import (
-    Observation,
-)
+from signer_agent.inspection.observations import Observation
 
 
 def reassess_first_release(
@@ -31,18 +29,20 @@ def reassess_first_release(
             own only if it has one of these names, because any other could replace that of another package.
             The requester chooses the artifact's name, so that name must not count.
     """
+    folded_names = [_fold(name) for name in names]
     for observation in observations:
         if observation.code in (CONTROLLING_FILE, CANNOT_SHOW):
             observation = _without_comparison(observation)
-        if observation.severity is Severity.WARNING and _is_ordinary(observation, [*map(_fold, names)]):
+        if observation.severity is Severity.WARNING and _is_ordinary(observation, folded_names):
             observation = replace(observation, severity=Severity.FACT)
         yield observation
 
 
 def _is_ordinary(observation: Observation, names: Sequence[str]) -> bool:
     if observation.code == "new-module":
-        paths = [detail.text for detail in observation.details]
-        return all(_fold(path.rpartition("/")[2].partition(".")[0]) in names for path in paths)
+        file_names = [detail.text.rpartition("/")[2] for detail in observation.details]
+        modules = [file_name.partition(".")[0] for file_name in file_names]
+        return all(_fold(module) in names for module in modules)
     if observation.code == CONTROLLING_FILE:
         return not any(detail.bypasses_registry for detail in observation.details)
     return observation.code in ("new-path", NEW_ADDRESS)
@@ -60,8 +60,10 @@ def reassess_uncompared(observations: Sequence[Observation]) -> Iterator[Observa
     the contents were new.
     """
     for observation in map(_without_comparison, observations):
-        is_replaced = observation.severity is Severity.WARNING
-        yield replace(observation, severity=Severity.UNKNOWN) if is_replaced else observation
+        if observation.severity is Severity.WARNING:
+            yield replace(observation, severity=Severity.UNKNOWN)
+        else:
+            yield observation
 
 
 def _without_comparison(observation: Observation) -> Observation:
