@@ -30,24 +30,35 @@ class _Matcher(SequenceMatcher[str]):
     def find_longest_match(
         self, alo: int = 0, ahi: int | None = None, blo: int = 0, bhi: int | None = None
     ) -> Match:
-        is_late = time.monotonic() > self._until
-        return Match(alo, blo, 0) if is_late else super().find_longest_match(alo, ahi, blo, bhi)
+        if time.monotonic() > self._until:
+            return Match(alo, blo, 0)
+        return super().find_longest_match(alo, ahi, blo, bhi)
 
 
 def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[DiffLine, ...], ...]:
     """Return the hunks of a diff, each with a few unchanged lines of context."""
-    before, after = (_LINE.findall(data.decode("utf-8", "surrogateescape")) for data in (old, new))
-    hunks = _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES)
-    return tuple(tuple(line for step in hunk for line in _lines_of(before, after, *step)) for hunk in hunks)
+    before = _LINE.findall(old.decode("utf-8", "surrogateescape"))
+    after = _LINE.findall(new.decode("utf-8", "surrogateescape"))
+
+    hunks = []
+    for opcodes in _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES):
+        lines = list[DiffLine]()
+        for opcode in opcodes:
+            lines += _lines_of(before, after, *opcode)
+        hunks.append(tuple(lines))
+    return tuple(hunks)
 
 
 def _lines_of(
     before: list[str], after: list[str], kind: str, old_start: int, old_end: int, start: int, end: int
 ) -> Iterator[DiffLine]:
     if kind != "equal":
-        yield from (_line("-", start + 1, text) for text in before[old_start:old_end])
-    for number in range(start, end):
-        yield _line(" " if kind == "equal" else "+", number + 1, after[number])
+        for text in before[old_start:old_end]:
+            yield _line("-", start + 1, text)
+
+    sign = " " if kind == "equal" else "+"
+    for index in range(start, end):
+        yield _line(sign, index + 1, after[index])
 
 
 def _line(sign: str, number: int, text: str) -> DiffLine:

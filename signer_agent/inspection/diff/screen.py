@@ -34,11 +34,13 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
     screen.say(change.severity, f"{visible(change.title)}: {change.summary}")
     screen.add(CAVEAT)
     draw_findings(screen, change.warnings)
+
     for file in change.files:
         screen.line()
         _draw_name(screen, file, style)
         for severity, message in file.remarks:
             screen.say(severity, visible(message, limit=len(message)), indent=GAP)
+
         for hunk in file.hunks:
             if hunk[0].number > 1:
                 text.write(style.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
@@ -46,6 +48,7 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
                 text.write(_draw_line(line, style))
                 for finding in line.warnings:
                     screen.say(finding.severity, visible(finding.message), indent=GAP)
+
     return text.getvalue() + "\n"
 
 
@@ -58,5 +61,9 @@ def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
 def _draw_line(line: DiffLine, style: OutputStyle) -> str:
     """Render one line. A long line wraps and keeps its spaces, so padding cannot push code out of view."""
     parts = break_word(line_text(line), style.width - len(line.sign + _GUTTER))
-    rows = (line.sign + (_CONTINUATION if number else _GUTTER) + part for number, part in enumerate(parts))
-    return "".join(style.tint(row, _COLORS.get(line.sign)) + "\n" for row in rows)
+
+    rows = []
+    for index, part in enumerate(parts):
+        gutter = _GUTTER if index == 0 else _CONTINUATION
+        rows.append(style.tint(line.sign + gutter + part, _COLORS.get(line.sign)) + "\n")
+    return "".join(rows)

@@ -45,27 +45,36 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
                 "To see the changes, put it in the new release's directory"
             )
             builder.findings.append(warning("baseline-missing", message, [earlier.name]))
-        if artifact.path and (new := open_package(artifact)):
-            place = artifact.name if len(inputs.artifacts) > 1 else None
-            old = open_package(earlier) if earlier else None
-            adjust = partial(reassess, inputs=inputs, artifact=artifact, is_compared=old is not None)
-            builder.add(old, new, place=place, reassess=adjust)
-        else:
+
+        new = open_package(artifact) if artifact.path else None
+        if new is None:
             reason = "the image is in a registry" if artifact.uri else "no local file matches the request"
-            builder.findings.append(
-                warning("not-shown", f"Not included in the diff: {reason}", [artifact.name])
-            )
+            message = f"Not included in the diff: {reason}"
+            builder.findings.append(warning("not-shown", message, [artifact.name]))
+            continue
+
+        old = open_package(earlier) if earlier else None
+        place = artifact.name if len(inputs.artifacts) > 1 else None
+        adjust = partial(reassess, inputs=inputs, artifact=artifact, is_compared=old is not None)
+        builder.add(old, new, place=place, reassess=adjust)
+
     is_compared = any(file.path for file in pairs.values())
-    since = f"{inputs.baseline.version} to " if inputs.baseline and is_compared else ""
-    return builder.finish(f"{inputs.product} {since}{inputs.version}")
+    if inputs.baseline and is_compared:
+        title = f"{inputs.product} {inputs.baseline.version} to {inputs.version}"
+    else:
+        title = f"{inputs.product} {inputs.version}"
+    return builder.finish(title)
 
 
 def main() -> None:
     """Render one diff and exit."""
     params = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
     change = read_release(params.sample, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
-    style = OutputStyle(width=params.width, color=params.color)
-    rendered = json.dumps(plain(change.files)) if params.as_json else draw_terminal_diff(change, style)
+
+    if params.as_json:
+        rendered = json.dumps(plain(change.files))
+    else:
+        rendered = draw_terminal_diff(change, OutputStyle(width=params.width, color=params.color))
     sys.stdout.buffer.write(rendered.encode())
 
 
