@@ -37,20 +37,24 @@ def read_attestation(document: JsonNode) -> EvidenceReport:
     """
     if "messageSignature" in document:
         return EvidenceReport(topic=EvidenceKind.PROVENANCE)
+
     envelope = document.part("dsseEnvelope") if "dsseEnvelope" in document else document
-    if envelope.begins("payloadType", _STATEMENT_TYPE):
-        try:
-            (statement,) = read_documents(b64decode(envelope.text("payload"), validate=True))
-        except ValueError:
-            raise UnreadableEvidenceError("the signed payload is not one base64-encoded statement") from None
-        return read_statement(JsonNode(statement), is_signed=True)
-    return read_statement(document, is_signed=False)
+    if not envelope.begins("payloadType", _STATEMENT_TYPE):
+        return read_statement(document, is_signed=False)
+
+    try:
+        payload = b64decode(envelope.text("payload"), validate=True)
+        (statement,) = read_documents(payload)
+    except ValueError:
+        raise UnreadableEvidenceError("the signed payload is not one base64-encoded statement") from None
+    return read_statement(JsonNode(statement), is_signed=True)
 
 
 def read_statement(statement: JsonNode, *, is_signed: bool) -> EvidenceReport:
     """Return the report in a document that may be an in-toto statement. Unsigned provenance is not read."""
     if not statement.begins("_type", _STATEMENT):
         return read_scan(statement)
+
     kind = statement.text("predicateType")
     predicate = statement.part("predicate")
     if is_signed and kind.startswith("https://slsa.dev/provenance/"):
@@ -58,8 +62,10 @@ def read_statement(statement: JsonNode, *, is_signed: bool) -> EvidenceReport:
     else:
         scanned = predicate.part("scanner")  # cosign wraps the scanner's report in a format of its own.
         report = read_scan(scanned.part("result") if "result" in scanned else predicate)
+
     subjects = [_read_subject(subject.part("digest")) for subject in statement.parts("subject")]
-    return replace(report, about=frozenset[str]().union(*subjects) or report.about)
+    subject_digests = frozenset[str]().union(*subjects)
+    return replace(report, about=subject_digests or report.about)
 
 
 def _read_subject(digests: JsonNode) -> frozenset[str]:

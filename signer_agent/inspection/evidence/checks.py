@@ -53,8 +53,10 @@ def evaluate_check(
     reports = evidence.of_kind(check)
     has_sbom = any(report.count for report in evidence.of_kind(EvidenceKind.OTHER))
     results = [_evaluate_report(report, artifacts, at, has_sbom=has_sbom) for report in reports]
-    unknown = [*_list_gaps(reports, artifacts), *evidence.unread]
-    return _choose_worst([*results, *(CheckResult(CheckOutcome.UNKNOWN, text) for text in unknown)])
+
+    for problem in [*_list_gaps(reports, artifacts), *evidence.unread]:
+        results.append(CheckResult(CheckOutcome.UNKNOWN, problem))
+    return _choose_worst(results)
 
 
 def count_tests(evidence: Evidence) -> int:
@@ -65,14 +67,22 @@ def count_tests(evidence: Evidence) -> int:
 def _evaluate_report(
     report: EvidenceReport, artifacts: Artifacts, at: datetime, *, has_sbom: bool
 ) -> CheckResult:
-    outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
+    names_an_artifact = any(report.about & digests for digests in artifacts.values())
+
     text = report.text
-    if report.about and not any(report.about & digests for digests in artifacts.values()):
+    if report.about and not names_an_artifact:
         outcome = CheckOutcome.FAIL
         text = f"the report names no file of this release by its hash: {text}"
-    elif report.topic is EvidenceKind.VULNERABILITIES and report.passed:
+    elif report.passed is None:
+        outcome = CheckOutcome.UNKNOWN
+    elif not report.passed:
+        outcome = CheckOutcome.FAIL
+    elif report.topic is EvidenceKind.VULNERABILITIES:
         outcome, caveat = _assess_scan_quality(report, at, has_sbom=has_sbom)
         text += caveat
+    else:
+        outcome = CheckOutcome.PASS
+
     return CheckResult(outcome=outcome, text=text, details=report.details)
 
 
@@ -96,6 +106,7 @@ def _list_gaps(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[
         return ["no report is attached"]
     if not all(report.about for report in reports):
         return []
+
     about = frozenset[str]().union(*(report.about for report in reports))
     return [f"no report covers {name}" for name, digests in artifacts.items() if not about & digests]
 
@@ -104,8 +115,11 @@ def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:
     """Return the worst result, with the other results that have the same outcome among its details."""
     order = list(CheckOutcome)
     worst, *others = sorted(results, key=lambda result: order.index(result.outcome))
-    same = [result for result in others if result.outcome is worst.outcome]
-    details = [*worst.details, *(line for result in same for line in (result.text, *result.details))]
+
+    details = list(worst.details)
+    for result in others:
+        if result.outcome is worst.outcome:
+            details += [result.text, *result.details]
     return replace(worst, details=tuple(details[:_MAX_DETAILS]))
 
 
@@ -130,9 +144,11 @@ def find_claims(
     """Yield the findings about ``evidence``. ``earlier`` is the evidence of the previous release."""
     if unread := evidence.unread:
         yield warning("evidence-unreadable", "Unreadable evidence, which could contain a failure", unread)
+
     yield from _evaluate_checks(inputs, evidence, earlier, artifacts)
     for report in evidence.of_kind(EvidenceKind.OTHER):
         yield unchecked("evidence", "Evidence that was not interpreted", [report.file])
+
     if inputs.baseline is not None:
         yield from _compare_tests(inputs, inputs.baseline, evidence, earlier)
 
@@ -141,7 +157,9 @@ def _evaluate_checks(
     inputs: InspectionInput, evidence: Evidence, earlier: Evidence, artifacts: Artifacts
 ) -> Iterator[Finding]:
     """Report each check. Missing evidence is a warning if the rule requires it or the baseline had it."""
-    present, before = ({report.topic for report in side.reports} for side in (evidence, earlier))
+    present = {report.topic for report in evidence.reports}
+    present_before = {report.topic for report in earlier.reports}
+
     for check, (report, passed, failed) in _CHECK_TEXTS.items():
         result = evaluate_check(check, evidence, artifacts, at=inputs.at)
         details = (result.text, *result.details)
@@ -151,9 +169,10 @@ def _evaluate_checks(
             yield warning(f"{check}-failed", f"{failed}, according to {inputs.requester}", details)
         elif check in present:
             yield warning(f"{check}-unknown", f"The {report} is inconclusive", details)
-        elif check in inputs.checks or check in before:
+        elif check in inputs.checks or check in present_before:
             yield warning(f"{check}-missing", f"No {report} is attached")
-    if EvidenceKind.PROVENANCE in before - present:
+
+    if EvidenceKind.PROVENANCE in present_before - present:
         yield warning(
             "provenance-missing", "No signed provenance is attached, unlike in the previous release"
         )
@@ -166,19 +185,22 @@ def _compare_tests(
     known = {file.sha256 for file in baseline.evidence}
     reused = {file.name for file in inputs.evidence if file.sha256 in known}
     oldest = baseline.requested_at - _MAX_ZONE_DIFFERENCE
-    old = [
-        report.file
-        for report in evidence.of_kind(EvidenceKind.TESTS)
-        if report.file in reused or (report.made_at and report.made_at < oldest)
-    ]
-    if old:
+
+    outdated = []
+    for report in evidence.of_kind(EvidenceKind.TESTS):
+        predates_baseline = report.made_at is not None and report.made_at < oldest
+        if report.file in reused or predates_baseline:
+            outdated.append(report.file)
+    if outdated:
         message = f"Outdated test reports, from before {baseline.version} was requested"
-        yield warning("tests-old", message, old)
+        yield warning("tests-old", message, outdated)
+
     if earlier.unread:
         message = f"Cannot read the evidence of {baseline.version} for comparison"
         yield warning("baseline-evidence", message, earlier.unread)
-    now = count_tests(evidence)
-    before = count_tests(earlier)
-    if 0 < now < before * _MIN_TEST_RATIO:
-        message = f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
+
+    count = count_tests(evidence)
+    earlier_count = count_tests(earlier)
+    if 0 < count < earlier_count * _MIN_TEST_RATIO:
+        message = f"Only {count:,} tests ran, compared with {earlier_count:,} for {baseline.version}"
         yield warning("tests-fewer", message)

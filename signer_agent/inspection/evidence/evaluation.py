@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from quorumseal.record.finding_types import warning
+from quorumseal.record.finding_types import Finding, warning
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.findings import read_answer
 from signer_agent.inspection.inspector_runner import (
@@ -34,10 +34,12 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> InspectionRes
     earlier = inputs.baseline.evidence if inputs.baseline else ()
     if not (inputs.evidence or earlier or inputs.checks & INSPECTED_CHECKS):
         return InspectionResult()  # Returning early avoids the cost of importing the parsers.
+
     from signer_agent.inspection.evidence.files import write_claims
 
     for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
         codecs.lookup(encoding)
+
     files = _load(inputs.evidence)
     artifacts = {file.name: _find_digests(file) for file in inputs.artifacts}
     try:
@@ -46,18 +48,32 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> InspectionRes
         findings, signed_names = read_answer(answer)
     except ValueError:
         return InspectionResult(findings=(_UNREADABLE,))
-    claimed = {finding.code for finding in findings if finding.severity is Severity.CLAIM}
-    passed = claimed & (INSPECTED_CHECKS - {PROVENANCE})
-    if signed := [data for name in signed_names if (data := files.get(name))]:
+
+    passed = _list_claimed_checks(findings)
+
+    signed = []
+    for name in signed_names:
+        if data := files.get(name):
+            signed.append(data)
+
+    if signed:
         from signer_agent.inspection.evidence.provenance import evaluate_provenance
 
-        findings.append(evaluate_provenance(inputs, signed, artifacts, until=until))
+        provenance = evaluate_provenance(inputs, signed, artifacts, until=until)
+        findings.append(provenance)
         are_all_readable = all(finding.code != _UNREADABLE.code for finding in findings)
-        if findings[-1].severity is Severity.PROVED and are_all_readable:
+        if provenance.severity is Severity.PROVED and are_all_readable:
             passed.add(PROVENANCE)
     elif PROVENANCE in inputs.checks:
         findings.append(warning("provenance-missing", "No signed build provenance is attached"))
+
     return InspectionResult(findings=tuple(findings), checks=frozenset(passed))
+
+
+def _list_claimed_checks(findings: Sequence[Finding]) -> set[str]:
+    """Return the checks that passed according to the sandboxed process, which has no say on provenance."""
+    claimed = {finding.code for finding in findings if finding.severity is Severity.CLAIM}
+    return claimed & (INSPECTED_CHECKS - {PROVENANCE})
 
 
 def _load(files: Sequence[LocalFile]) -> dict[str, bytes | None]:

@@ -30,7 +30,8 @@ def write_claims(
     """Parse the evidence of a release and its baseline, and return the output of the sandboxed process."""
     evidence = read_evidence(files)
     signed = {report.file for report in evidence.of_kind(EvidenceKind.PROVENANCE)}
-    return write_answer(find_claims(inputs, evidence, read_evidence(earlier), artifacts), signed)
+    findings = find_claims(inputs, evidence, read_evidence(earlier), artifacts)
+    return write_answer(findings, signed)
 
 
 def read_evidence(files: Mapping[str, bytes | None]) -> Evidence:
@@ -48,6 +49,7 @@ def read_evidence(files: Mapping[str, bytes | None]) -> Evidence:
             unread.append(f"{name}: reading the file takes too much memory")
         except Exception as error:  # A parser that crashes on one malicious file must not hide the others.
             unread.append(f"{name}: the file is malformed ({type(error).__name__})")
+
     return Evidence(reports=tuple(reports), unread=tuple(unread))
 
 
@@ -62,9 +64,11 @@ def read_file(data: bytes) -> list[EvidenceReport]:
         return [_limit(read_junit(data))]
     if not beginning.startswith(b"{"):
         return [EvidenceReport(topic=EvidenceKind.OTHER)]
+
     documents = map(JsonNode, read_documents(data))
     attestations = (node for document in documents for node in list_attestations(document))
     reports = [_limit(read_attestation(node)) for node in islice(attestations, MAX_REPORTS)]
+
     if next(attestations, None) is not None:
         raise UnreadableEvidenceError(f"the file contains more than {MAX_REPORTS} reports")
     if not reports:

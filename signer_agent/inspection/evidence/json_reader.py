@@ -25,27 +25,27 @@ def read_documents(data: bytes) -> Iterator[Json]:
     """Yield the JSON documents in a file. Most files have one, but GitHub writes one attestation per line."""
     try:
         text = data.decode("utf-8-sig")
-        at = _skip_space(text, 0)
-        while at < len(text):
-            document, at = _DECODER.raw_decode(text, at)
+        position = _skip_space(text, 0)
+        while position < len(text):
+            document, position = _DECODER.raw_decode(text, position)
             yield document
-            at = _skip_space(text, at)
+            position = _skip_space(text, position)
     except RecursionError:
         raise UnreadableEvidenceError("the JSON is nested too deeply") from None
     except ValueError as error:
         raise UnreadableEvidenceError(f"the JSON is malformed: {error}") from None
 
 
-def _skip_space(text: str, at: int) -> int:
-    found = _SPACE.match(text, at)
-    return found.end() if found else at
+def _skip_space(text: str, position: int) -> int:
+    space = _SPACE.match(text, position)
+    return space.end() if space else position
 
 
 def _read_object(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
-    found = dict(pairs)
-    if len(found) != len(pairs):
+    fields = dict(pairs)
+    if len(fields) != len(pairs):
         raise UnreadableEvidenceError("the JSON has a duplicate key, which parsers handle differently")
-    return found
+    return fields
 
 
 def _refuse_constant(text: str) -> NoReturn:
@@ -112,7 +112,9 @@ def read_time(text: str) -> datetime | None:
     """Parse an ISO 8601 timestamp, or return None if it is invalid. The default time zone is UTC."""
     try:
         at = datetime.fromisoformat(text)
-        return (at if at.tzinfo else at.replace(tzinfo=UTC)).astimezone(UTC)
+        if at.tzinfo is None:
+            at = at.replace(tzinfo=UTC)
+        return at.astimezone(UTC)
     except (ValueError, OverflowError):
         return None
 
@@ -121,8 +123,9 @@ def read_digest(algorithm: str, text: str) -> frozenset[str]:
     """Return a set with the digest as ``algorithm:hex``, or an empty set unless it is SHA-256 or SHA-512."""
     algorithm = algorithm.lower()
     text = text.lower()
-    is_digest = re.fullmatch("[0-9a-f]+", text) and len(text) == _DIGEST_CHARS.get(algorithm)
-    return frozenset({f"{algorithm}:{text}"} if is_digest else ())
+    if re.fullmatch("[0-9a-f]+", text) and len(text) == _DIGEST_CHARS.get(algorithm):
+        return frozenset({f"{algorithm}:{text}"})
+    return frozenset()
 
 
 def find_digest(text: str) -> frozenset[str]:

@@ -26,6 +26,7 @@ def read_junit(data: bytes) -> EvidenceReport:
     parser.StartElementHandler = tests.start
     parser.EndElementHandler = tests.end
     parser.StartDoctypeDeclHandler = tests.refuse_document_type
+
     try:
         parser.Parse(data, True)
     except _NotATestReportError:
@@ -39,12 +40,19 @@ class _Tests:
     """The XML parser's event handlers, which count the test cases and collect the failures."""
 
     def __init__(self) -> None:
-        self.depth = self.count = self.skipped = self.other_failures = 0
+        self.depth = 0
+        self.count = 0
+        self.skipped = 0
+        self.other_failures = 0
         self.failed = list[str]()
         self.claims_failures = False
         self.timestamp = ""
+
+        # These describe the test case that is being parsed.
         self._name = ""
-        self._in_test = self._is_failed = self._is_skipped = False
+        self._in_test = False
+        self._is_failed = False
+        self._is_skipped = False
 
     def start(self, tag: str, attributes: dict[str, str]) -> None:
         if not self.depth and tag not in _ROOTS:
@@ -52,20 +60,13 @@ class _Tests:
         self.depth += 1
         if self.depth > _MAX_DEPTH:
             raise UnreadableEvidenceError("the XML is nested too deeply")
+
         match tag:
             case "testsuites" | "testsuite":
-                self.timestamp = self.timestamp or attributes.get("timestamp", "")
-                counts = (attributes.get(name, "0").strip() for name in ("failures", "errors"))
-                self.claims_failures |= any(number.strip("0") for number in counts)
+                self._start_suite(attributes)
             case "testcase":
                 self._finish_test()
-                self.count += 1
-                names = (attributes.get("classname", ""), attributes.get("name", ""))
-                self._name = ".".join(filter(None, names)) or "an unnamed test"
-                status = attributes.get("status", "").lower()
-                self._in_test = True
-                self._is_skipped = status in _NOT_RUN or not any(names)
-                self._is_failed = status not in (*_PASSED, *_NOT_RUN)
+                self._start_test(attributes)
             case "failure" | "error" if self._in_test:
                 self._is_failed = True
             case "failure" | "error":
@@ -90,6 +91,7 @@ class _Tests:
         text = f"{count_text(ran, 'test')} ran, {failures} failed, {self.skipped} skipped"
         if self.claims_failures and not failures:
             text += ", but the report's summary lists failures"
+
         return EvidenceReport(
             topic=EvidenceKind.TESTS,
             text=text,
@@ -99,9 +101,32 @@ class _Tests:
             details=tuple(f"failed: {name}" for name in self.failed),
         )
 
+    def _start_suite(self, attributes: dict[str, str]) -> None:
+        if not self.timestamp:
+            self.timestamp = attributes.get("timestamp", "")
+
+        for name in ("failures", "errors"):
+            number = attributes.get(name, "0").strip()
+            if number.strip("0"):
+                self.claims_failures = True
+
+    def _start_test(self, attributes: dict[str, str]) -> None:
+        self.count += 1
+        self._in_test = True
+
+        names = [attributes[key] for key in ("classname", "name") if attributes.get(key)]
+        self._name = ".".join(names) or "an unnamed test"
+
+        status = attributes.get("status", "").lower()
+        self._is_skipped = status in _NOT_RUN or not names
+        self._is_failed = status not in (*_PASSED, *_NOT_RUN)
+
     def _finish_test(self) -> None:
         if self._is_failed:
             self.failed.append(self._name)
         elif self._is_skipped:
             self.skipped += 1
-        self._in_test = self._is_failed = self._is_skipped = False
+
+        self._in_test = False
+        self._is_failed = False
+        self._is_skipped = False

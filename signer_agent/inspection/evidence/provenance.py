@@ -108,10 +108,15 @@ def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tup
             builds.append(_verify_build(attestation, frozenset(digests), source))
         except ProvenanceError as error:
             errors.append(error)
-    if not builds:
-        errors.sort(key=lambda error: isinstance(error, UnverifiableError))
-        raise next(iter(errors), _unreadable("the file contains no attestations"))
-    return tuple(builds)
+
+    if builds:
+        return tuple(builds)
+    if not errors:
+        raise _unreadable("the file contains no attestations")
+
+    # An attestation that was refuted matters more than one that could not be checked.
+    errors.sort(key=lambda error: isinstance(error, UnverifiableError))
+    raise errors[0]
 
 
 def select_builds(
@@ -126,20 +131,24 @@ def select_builds(
         ProvenanceError: No build matches.
     """
     tag = re.compile(rf"refs/tags/(?:.*[-_/@])?v?{re.escape(version.removeprefix('v'))}")
-    named = [build for build in builds if tag.fullmatch(build.ref) or not build.ref.startswith("refs/tags/")]
-    if not named:
+    candidates = [
+        build for build in builds if tag.fullmatch(build.ref) or not build.ref.startswith("refs/tags/")
+    ]
+    if not candidates:
         raise ProvenanceError(
             f"built from {_describe_ref(builds[0].ref)}, but the requested version is {shell_quote(version)}"
         )
     if job is None:
-        return tuple(named)
+        return tuple(candidates)
+
     origin = job.repository.lower(), job.commit
-    if same := tuple(build for build in named if (build.repository.lower(), build.commit) == origin):
-        return same
-    raise ProvenanceError(
-        f"built from {shell_quote(named[0].repository)} at {named[0].commit[:12]}, "
-        f"but the job's token names {shell_quote(job.repository)} at {job.commit[:12]}"
-    )
+    from_job = [build for build in candidates if (build.repository.lower(), build.commit) == origin]
+    if not from_job:
+        raise ProvenanceError(
+            f"built from {shell_quote(candidates[0].repository)} at {candidates[0].commit[:12]}, "
+            f"but the job's token names {shell_quote(job.repository)} at {job.commit[:12]}"
+        )
+    return tuple(from_job)
 
 
 def _describe_ref(ref: str) -> str:
@@ -157,43 +166,56 @@ def _unreadable(reason: str) -> UnverifiableError:
 def _read_attestations(data: bytes) -> list[JsonNode]:
     if len(data) > MAX_PROVENANCE_BYTES:
         raise _unreadable(f"the file is larger than {MAX_PROVENANCE_BYTES} bytes")
+
+    attestations = list[JsonNode]()
     try:
-        found = [node for document in read_documents(data) for node in list_attestations(JsonNode(document))]
+        for document in read_documents(data):
+            attestations += list_attestations(JsonNode(document))
     except UnreadableEvidenceError as reason:
         raise _unreadable(str(reason)) from None
-    if len(found) > _MAX_ATTESTATIONS:
+
+    if len(attestations) > _MAX_ATTESTATIONS:
         raise _unreadable(f"the file contains more than {_MAX_ATTESTATIONS} attestations")
-    return found
+    return attestations
 
 
 def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -> VerifiedProvenance:
+    # 1. A build at the source's CI provider must have signed for files of this release.
     issuer = ISSUERS.get(source.partition("/")[0])
     if issuer is None:
         raise _unreadable(f"the CI provider of {shell_quote(source)} is not supported")
     bundle, about = _verify_signature(attestation, digests, issuer)
     if not about:
         raise ProvenanceError("the provenance is for files that are not in this release")
+
+    # 2. The build must have run in the repository that the policy names.
     build = _read_certificate(bundle)
-    wanted, _, ref = source.partition("@")
+    wanted, _, allowed_refs = source.partition("@")
     repository = build[_REPOSITORY].removeprefix("https://")
     if repository.lower() != wanted.lower():  # GitHub and GitLab ignore case in repository names.
         raise ProvenanceError(
             f"built from {shell_quote(repository)}, but the policy requires {shell_quote(wanted)}"
         )
-    if build[_TRIGGER].startswith("pull_request") or build[_REF].startswith("refs/pull/"):
+
+    # 3. It must have built a ref that the policy allows.
+    ref = build[_REF]
+    if build[_TRIGGER].startswith("pull_request") or ref.startswith("refs/pull/"):
         raise ProvenanceError("built for a pull request, which anyone can open")
-    if not _is_ref_named(build[_REF], ref or _ANY_TAG):
+    if not _is_ref_named(ref, allowed_refs or _ANY_TAG):
+        allowed = _describe_ref(allowed_refs) if allowed_refs else "tags"
         raise ProvenanceError(
-            f"built from {_describe_ref(build[_REF])}, but the policy only allows releases from "
-            f"{_describe_ref(ref) if ref else 'tags'}"
+            f"built from {_describe_ref(ref)}, but the policy only allows releases from {allowed}"
         )
+
     return VerifiedProvenance(
-        about=about, repository=repository, ref=build[_REF], commit=build[_COMMIT], builder=build[_RUNNER]
+        about=about, repository=repository, ref=ref, commit=build[_COMMIT], builder=build[_RUNNER]
     )
 
 
 def _is_ref_named(ref: str, named: str) -> bool:
-    return ref.startswith(named[:-1]) if named.endswith("*") else ref == named
+    if named.endswith("*"):
+        return ref.startswith(named.removesuffix("*"))
+    return ref == named
 
 
 def _verify_signature(
@@ -206,16 +228,19 @@ def _verify_signature(
         from sigstore.verify.policy import OIDCIssuerV2
     except ImportError:
         raise _unreadable("reinstall Quorumseal from your clone with the provenance extra") from None
+
     try:
-        entries = [*attestation.part("verificationMaterial").parts("tlogEntries")]
+        entries = list(attestation.part("verificationMaterial").parts("tlogEntries"))
         if not entries:
             raise _unreadable("it is not in a public transparency log, as with private GitHub repositories")
         if any(entry.part("kindVersion").text("kind") == "intoto" for entry in entries):
             raise _unreadable("it is in npm's older format, which can be verified with cosign")
         if "messageSignature" in attestation:
             raise _unreadable("it is a plain file signature, which does not describe a build")
+
         bundle = Bundle.from_json(json.dumps(attestation.fields))
         _, payload = _load_verifier().verify_dsse(bundle, OIDCIssuerV2(issuer))
+
         (statement,) = read_documents(payload)
         report = read_statement(JsonNode(statement), is_signed=True)
         if report.topic is not EvidenceKind.PROVENANCE:
@@ -232,7 +257,8 @@ def _verify_signature(
 
 
 def _shorten(reason: Exception) -> str:
-    return quoted(str(reason).partition("\n")[0] or type(reason).__name__, limit=_MAX_REASON_CHARS)
+    first_line = str(reason).partition("\n")[0]
+    return quoted(first_line or type(reason).__name__, limit=_MAX_REASON_CHARS)
 
 
 @cache
@@ -252,6 +278,7 @@ def _read_certificate(bundle: "Bundle") -> Mapping[str, str]:
         for extension in bundle.signing_certificate.extensions
         if extension.oid.dotted_string.startswith(_EXTENSION)
     }
+
     wanted = (_RUNNER, _REPOSITORY, _COMMIT, _REF, _WORKFLOW, _TRIGGER)
     try:
         return {name: _read_der_text(build[name]) for name in wanted}
@@ -264,7 +291,10 @@ def _read_der_text(der: bytes) -> str:
 
     A length of 128 or more takes additional bytes.
     """
-    return der[2 + (der[1] - 0x80 if der[1] > 0x80 else 0) :].decode()
+    header_bytes = 2
+    if der[1] > 0x80:
+        header_bytes += der[1] - 0x80
+    return der[header_bytes:].decode()
 
 
 def evaluate_provenance(
@@ -279,6 +309,7 @@ def evaluate_provenance(
     if inputs.source is None:
         message = "Build provenance was not verified because the policy names no source for this product"
         return unchecked("provenance-unverified", message)
+
     digests = frozenset[str]().union(*artifacts.values())
     builds = list[VerifiedProvenance]()
     errors = list[ProvenanceError]()
@@ -287,20 +318,23 @@ def evaluate_provenance(
             errors.append(UnverifiableError("verifying all the provenance files took too long"))
             break
         try:
-            builds += select_builds(
-                verify_provenance(data, digests, inputs.source), inputs.version, inputs.job
-            )
+            verified = verify_provenance(data, digests, inputs.source)
+            builds += select_builds(verified, inputs.version, inputs.job)
         except ProvenanceError as error:
             errors.append(error)
+
     proved = frozenset[str]().union(*(build.about for build in builds))
-    without = [name for name, known in artifacts.items() if not known & proved]
-    if builds and not without:
+    uncovered = [name for name, known in artifacts.items() if not known & proved]
+    if builds and not uncovered:
         text = "; ".join(dict.fromkeys(build.text for build in builds))  # There can be several commits.
-        built = tuple(dict.fromkeys(build.commit for build in builds))
+        commits = tuple(dict.fromkeys(build.commit for build in builds))
         return Finding(
-            code="provenance", severity=Severity.PROVED, message=f"The release was {text}", details=built
+            code="provenance", severity=Severity.PROVED, message=f"The release was {text}", details=commits
         )
-    if failed := [str(error) for error in errors if not isinstance(error, UnverifiableError)]:
+
+    failed = [str(error) for error in errors if not isinstance(error, UnverifiableError)]
+    if failed:
         return critical("provenance-failed", "The build provenance is invalid for this release", failed)
+
     message = "No verified provenance shows where the release files were built"
-    return warning("provenance-unverified", message, [*map(str, errors), *without])
+    return warning("provenance-unverified", message, [*map(str, errors), *uncovered])
