@@ -8,7 +8,7 @@ different contents to each tool.
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from mmap import mmap
 from typing import Final
 
@@ -44,19 +44,9 @@ from signer_agent.inspection.inventory import DEFAULT_DIRECTORY_MODE, ArchiveFor
 _ZIP_SUFFIXES: Final = (".whl", ".jar", ".zip", ".war", ".ear", ".aar", ".apk", ".nupkg", ".vsix", ".egg")
 _NPM_SUFFIXES: Final = (".tgz", ".tar.gz", ".tar")
 _ARCHIVE_SUFFIXES: Final = (
-    *(
-        *_ZIP_SUFFIXES,
-        *_NPM_SUFFIXES,
-        ".gz",
-        ".bz2",
-        ".xz",
-        ".zst",
-        ".lzma",
-        ".tbz",
-        ".tbz2",
-        ".txz",
-        ".tzst",
-    ),
+    *_ZIP_SUFFIXES,
+    *_NPM_SUFFIXES,
+    *(".gz", ".bz2", ".xz", ".zst", ".lzma", ".tbz", ".tbz2", ".txz", ".tzst"),
     *(".deb", ".udeb", ".crate", ".gem", ".conda", ".aab", ".ipa", ".xpi", ".appx", ".msix"),
     *(".appxbundle", ".msixbundle", ".snupkg", ".hpi", ".ddeb", ".ipk", ".ova"),
     *(".docx", ".xlsx", ".pptx", ".odt", ".epub"),
@@ -107,6 +97,7 @@ def read_artifact(
     try:
         head = pread(descriptor, BLOCK, 0)
         _check_name_fits(name, head, open_unpacked())
+
         if _is_zip(head, name):
             collector = start(ArchiveFormat.ZIP)
             read_zip(descriptor, size, collector, name.lower())
@@ -120,12 +111,8 @@ def read_artifact(
             _check_known(head)
             unpacked_size = sum(map(len, open_unpacked()))
             collector.add_file(unpacked_name(name), unpacked_size, open_unpacked())
-        # pip checks the end of a file first, so it would treat such a file as a zip. A program with a zip
-        # behind it is one opaque file, because a shell can run the zip's own fields too. Source code is not,
-        # because Python would run the zip instead of the code that the diff shows.
-        is_opaque = not (is_code(name) or name.lower().endswith(_ARCHIVE_SUFFIXES))
-        is_program = collector.format is ArchiveFormat.FILE and is_opaque
-        if collector.format is not ArchiveFormat.ZIP and not is_program and has_zip_at_end(descriptor, size):
+
+        if not _may_end_in_zip(collector.format, name) and has_zip_at_end(descriptor, size):
             raise AmbiguousArchiveError("the file is also a valid zip, so installers may see different files")
         _check_layout(collector, name, head)
     except UnreadableArtifactError as error:
@@ -135,7 +122,22 @@ def read_artifact(
         collector.incomplete = "reading the file took too much memory"
     except Exception:  # A malicious artifact may cause errors that we did not anticipate.
         collector.incomplete = "the file is corrupt"
+
     return _name_as_installed(collector, name)
+
+
+def _may_end_in_zip(format_: ArchiveFormat, name: str) -> bool:
+    """Return whether a zip at the end of this artifact is acceptable.
+
+    pip checks the end of a file first, so it would treat such a file as a zip. A program with a zip behind
+    it is one opaque file, because a shell can run the zip's own fields too. Source code is not, because
+    Python would run the zip instead of the code that the diff shows.
+    """
+    if format_ is ArchiveFormat.ZIP:
+        return True
+
+    is_opaque = not (is_code(name) or name.lower().endswith(_ARCHIVE_SUFFIXES))
+    return format_ is ArchiveFormat.FILE and is_opaque
 
 
 def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
@@ -143,17 +145,30 @@ def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
 
     npm searches any file for tar headers, and dpkg also accepts old package formats that we do not read.
     """
-    fits = head.startswith(DEB_MAGIC) or not name.lower().endswith(".deb")
     if name.lower().endswith(_NPM_SUFFIXES):
-        is_other = (
-            _is_zip(head, name) or head.startswith(DEB_MAGIC) or find_compression(head) not in ("", ".gz")
-        )
-        has_no_room_for_header = len(head) < BLOCK and not find_compression(head)
-        fits = not is_other and (has_no_room_for_header or is_tar(BoundedStream(unpacked).peek(BLOCK)))
+        fits = _fits_npm_name(name, head, unpacked)
     elif is_code(name):
         fits = not _has_archive_header(head)
+    elif name.lower().endswith(".deb"):
+        fits = head.startswith(DEB_MAGIC)
+    else:
+        return
+
     if not fits:
         raise AmbiguousArchiveError("the format does not match the file name, so installers may disagree")
+
+
+def _fits_npm_name(name: str, head: bytes, unpacked: Iterator[bytes]) -> bool:
+    """Return whether a file is a plain or gzipped tar, or is too short for npm to find a header in it."""
+    if _is_zip(head, name) or head.startswith(DEB_MAGIC):
+        return False
+
+    compression = find_compression(head)
+    if compression not in ("", ".gz"):
+        return False
+    if len(head) < BLOCK and not compression:
+        return True
+    return is_tar(BoundedStream(unpacked).peek(BLOCK))
 
 
 def _has_archive_header(head: bytes) -> bool:
@@ -169,9 +184,11 @@ def _check_layout(collector: FileCollector, name: str, head: bytes) -> None:
         )
     if name.lower().endswith(_ZIP_SUFFIXES) and not head.startswith(b"PK"):
         raise AmbiguousArchiveError("a program precedes the zip data, so streaming readers find no files")
+
     # pip and uv know compression formats that we do not, and choose one by the extension or by trying each.
     if is_tar(head) and not _TEXT_NAME.fullmatch(head[:100]):
         raise AmbiguousArchiveError("the start of the tar archive could also be read as compressed data")
+
     if collector.format is ArchiveFormat.ARCHIVE and not collector.has_dot_prefix:
         check_npm_layout(collector.files, collector.top_directory)
     if collector.is_wheel:
@@ -192,37 +209,20 @@ def _check_known(head: bytes) -> None:
 def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
     """Build the inventory from the collected files, using the names that they have after installation."""
     top_directory = collector.top_directory
-
-    def rename(name: str) -> str:
-        if not name:
-            return ".." if top_directory else "."
-        if top_directory:
-            return name.partition("/")[2] or "."
-        return without_wheel_version(name) if collector.is_wheel else name
-
-    names = {name: rename(name) for name in collector.files}
+    names = {name: _installed_name(name, collector, top_directory) for name in collector.files}
     files = {names[name]: file for name, file in collector.files.items()}
+
     controlling = find_controlling_files(Inventory(format=collector.format, files=files))
     texts = {names[name]: text for name, text in collector.texts.items() if names[name] in controlling}
-    entries = sorted([*collector.files, *filter(None, collector.directories)])
-    directories = {
-        rename(name): mode
-        for name, mode in collector.directories.items()
-        if mode not in ("", DEFAULT_DIRECTORY_MODE) or not has_contents(name, entries)
-    }
-    # The diff lists a directory that was renamed above, unless the artifact's own name already shows it.
-    for part in {old.partition("/")[0] for old, new in names.items() if old != new} - {"package"}:
-        if re.sub(r"\.(dist-info|data)\Z", "", part) not in file_name:
-            directories[f"../{part}" if top_directory else part] = DEFAULT_DIRECTORY_MODE
-    collisions = find_wheel_collisions(collector.files) if collector.is_wheel else ()
-    duplicates = {*map(rename, collector.duplicates), *collisions}
-    is_npm = collector.format is ArchiveFormat.ARCHIVE and "package.json" in files
-    duplicates |= find_case_collisions(
-        files, [*controlling, *filter(is_code, files)] if is_npm else controlling
-    )
-    # The removed top-level directory is checked too. A newline in its name could prevent the patterns for
-    # file names from matching.
-    misleading = {new if is_misleading(new) else old for old, new in names.items() if is_misleading(old)}
+
+    directories = _list_notable_directories(collector, top_directory)
+    for directory in _list_renamed_directories(names, file_name):
+        listed_name = f"../{directory}" if top_directory else directory
+        directories[listed_name] = DEFAULT_DIRECTORY_MODE
+
+    duplicates = {_installed_name(name, collector, top_directory) for name in collector.duplicates}
+    duplicates |= _find_collisions(collector, files, controlling)
+
     return Inventory(
         format=collector.format,
         files=files,
@@ -232,6 +232,60 @@ def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
         addresses=frozenset(collector.addresses),
         outside=tuple(sorted(collector.outside)),
         duplicates=tuple(sorted(duplicates)),
-        misleading=tuple(sorted(misleading)),
+        misleading=tuple(sorted(_find_misleading_names(names))),
         incomplete=collector.incomplete,
     )
+
+
+def _installed_name(name: str, collector: FileCollector, top_directory: str) -> str:
+    if not name:
+        return ".." if top_directory else "."
+    if top_directory:
+        return name.partition("/")[2] or "."
+    return without_wheel_version(name) if collector.is_wheel else name
+
+
+def _list_notable_directories(collector: FileCollector, top_directory: str) -> dict[str, str]:
+    """Return the modes of the directories that are empty or have a non-default mode, by installed name."""
+    subdirectories = [name for name in collector.directories if name]
+    entries = sorted([*collector.files, *subdirectories])
+
+    directories = {}
+    for name, mode in collector.directories.items():
+        if mode not in ("", DEFAULT_DIRECTORY_MODE) or not has_contents(name, entries):
+            directories[_installed_name(name, collector, top_directory)] = mode
+    return directories
+
+
+def _list_renamed_directories(names: Mapping[str, str], file_name: str) -> Iterator[str]:
+    """Yield each renamed directory for the diff to list, unless the artifact's own name already shows it."""
+    renamed = {stored.partition("/")[0] for stored, installed in names.items() if stored != installed}
+    for directory in renamed - {"package"}:
+        stem = re.sub(r"\.(dist-info|data)\Z", "", directory)
+        if stem not in file_name:
+            yield directory
+
+
+def _find_collisions(
+    collector: FileCollector, files: Collection[str], controlling: Iterable[str]
+) -> set[str]:
+    """Return the names of files that are distinct in the archive, but could overwrite each other."""
+    collisions = set[str]()
+    if collector.is_wheel:
+        collisions = find_wheel_collisions(collector.files)
+
+    deciding = list(controlling)
+    is_npm = collector.format is ArchiveFormat.ARCHIVE and "package.json" in files
+    if is_npm:
+        deciding += filter(is_code, files)
+    return collisions | find_case_collisions(files, deciding)
+
+
+def _find_misleading_names(names: Mapping[str, str]) -> set[str]:
+    # The removed top-level directory is checked too. A newline in its name could prevent the patterns for
+    # file names from matching.
+    misleading = set()
+    for stored, installed in names.items():
+        if is_misleading(stored):
+            misleading.add(installed if is_misleading(installed) else stored)
+    return misleading

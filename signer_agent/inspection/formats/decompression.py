@@ -58,7 +58,8 @@ class ResourceBudget:
         self._files = MAX_FILES
         self._name_bytes = MAX_NAMES_BYTES
         self._text_bytes = {True: MAX_TEXTS_BYTES, False: MAX_TEXTS_BYTES}
-        self._bytes = self._max_bytes = MAX_UNPACKED_BYTES + MAX_UNPACKED_TIMES * packed_bytes
+        self._max_bytes = MAX_UNPACKED_BYTES + MAX_UNPACKED_TIMES * packed_bytes
+        self._bytes = self._max_bytes
 
     def spend(self, count: int) -> None:
         """Charge ``count`` decompressed bytes to the budget, and check the time limit."""
@@ -100,8 +101,8 @@ def read_part(descriptor: int, start: int, size: int) -> Iterator[bytes]:
         data = pread(descriptor, min(_CHUNK, size), start)
         if not data:
             raise UnreadableArtifactError("the file is truncated")
-        start = start + len(data)
-        size = size - len(data)
+        start += len(data)
+        size -= len(data)
         yield data
 
 
@@ -126,7 +127,8 @@ class _Deflate:
 
     def decompress(self, data: bytes, max_length: int = -1) -> bytes:
         unpacked = self._inner.decompress(self._inner.unconsumed_tail + data, max_length)
-        self.eof, self.unused_data = self._inner.eof, self._inner.unused_data
+        self.eof = self._inner.eof
+        self.unused_data = self._inner.unused_data
         self.needs_input = not self._inner.unconsumed_tail
         return unpacked
 
@@ -142,7 +144,10 @@ def load_zstd() -> ModuleType | None:
 
 def find_compression(head: bytes) -> str:
     """Return the extension of the compression format that ``head`` indicates, such as ``.gz``, or ``""``."""
-    return next((ending for magic, ending in _COMPRESSIONS.items() if head.startswith(magic)), "")
+    for magic, extension in _COMPRESSIONS.items():
+        if head.startswith(magic):
+            return extension
+    return ""
 
 
 def _decompressor(compression: str) -> _Decompressor:
@@ -152,7 +157,9 @@ def _decompressor(compression: str) -> _Decompressor:
         return bz2.BZ2Decompressor()
     if compression == ".xz":
         return lzma.LZMADecompressor(lzma.FORMAT_XZ, _MAX_XZ_MEMORY)
-    if (zstd := load_zstd()) is None:
+
+    zstd = load_zstd()
+    if zstd is None:
         raise UnreadableArtifactError("zstd support is missing. Reinstall Quorumseal with the agent extra")
     limits = {zstd.DecompressionParameter.window_log_max: _MAX_ZSTD_WINDOW_BITS}
     decompressor: _Decompressor = zstd.ZstdDecompressor(options=limits)
@@ -172,19 +179,32 @@ def unpack(
     if not compression:
         yield from budget.spend_chunks(chain([data], packed))
         return
+
     while True:
         decompressor = _decompressor(compression)
         yield from inflate(decompressor, data, packed, budget)
-        data = decompressor.unused_data.lstrip(b"\0")
-        while len(data) < _MAGIC_BYTES and (more := next(packed, b"")):
-            data = (data + more).lstrip(b"\0")
+
+        data = _skip_padding(decompressor.unused_data, packed)
         if not data:
             return
+
         # Some installers read the trailing data, others ignore it, and pip may treat the whole file as a zip.
-        if compression != (".zst" if data.startswith(_ZSTD_SKIPPABLE) else find_compression(data)):
+        next_compression = ".zst" if data.startswith(_ZSTD_SKIPPABLE) else find_compression(data)
+        if next_compression != compression:
             raise AmbiguousArchiveError("there is extra data after the end of the compressed stream")
         if single_stream:
             raise AmbiguousArchiveError("there are several compressed streams, but some installers read one")
+
+
+def _skip_padding(data: bytes, packed: Iterator[bytes]) -> bytes:
+    """Skip the zeros after a stream, and return enough of what follows to recognize its format."""
+    data = data.lstrip(b"\0")
+    while len(data) < _MAGIC_BYTES:
+        more = next(packed, b"")
+        if not more:
+            break
+        data = (data + more).lstrip(b"\0")
+    return data
 
 
 def inflate(
@@ -192,8 +212,11 @@ def inflate(
 ) -> Iterator[bytes]:
     """Decompress one stream, which begins with ``data`` and continues in ``packed``."""
     while not decompressor.eof:
-        if decompressor.needs_input and not data and not (data := next(packed, b"")):
-            raise UnreadableArtifactError("the compressed data is truncated")
+        if decompressor.needs_input and not data:
+            data = next(packed, b"")
+            if not data:
+                raise UnreadableArtifactError("the compressed data is truncated")
+
         unpacked = decompressor.decompress(data, _CHUNK)
         data = b""
         budget.spend(len(unpacked))
@@ -222,7 +245,10 @@ class BoundedStream:
 
     def peek(self, size: int) -> bytes:
         """Return the next ``size`` bytes, or fewer if the stream ends first, without consuming them."""
-        while len(self._ready) < size and (data := next(self._chunks, b"")):
+        while len(self._ready) < size:
+            data = next(self._chunks, b"")
+            if not data:
+                break
             self._ready = memoryview(bytes(self._ready) + data)
         return bytes(self._ready[:size])
 
@@ -230,6 +256,7 @@ class BoundedStream:
         """Consume and return at most ``size`` bytes. The result is empty only at the end of the stream."""
         if not self._ready:
             self._ready = memoryview(next(self._chunks, b""))
+
         data = self._ready[:size]
         self._ready = self._ready[size:]
         self.position += len(data)
@@ -239,8 +266,12 @@ class BoundedStream:
         """Consume and return ``size`` bytes, or fewer if the stream ends first."""
         if len(self._ready) >= size:
             return bytes(self.read_up_to(size))
+
         parts = []
-        while size and (data := self.read_up_to(size)):
+        while size:
+            data = self.read_up_to(size)
+            if not data:
+                break
             parts.append(data)
             size -= len(data)
         return b"".join(parts)

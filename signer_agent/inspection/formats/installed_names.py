@@ -33,7 +33,9 @@ _MISLEADING: Final = re.compile(
 def find_top_directory(files: Collection[str], directories: Iterable[str]) -> str:
     """Return the directory that contains every entry, or ``""``. pip, uv, and npm strip this directory."""
     tops = {name.partition("/")[0] for name in (*files, *directories) if name}
-    return tops.pop() if len(tops) == 1 and tops.isdisjoint(files) else ""
+    if len(tops) == 1 and tops.isdisjoint(files):
+        return tops.pop()
+    return ""
 
 
 def check_npm_layout(files: Collection[str], top_directory: str) -> None:
@@ -54,9 +56,12 @@ def check_wheel_layout(files: Collection[str]) -> None:
     """
     directories = {match[0] for match in map(_WHEEL_DIRECTORY.match, files) if match}
     stems = {directory.rpartition(".")[0] for directory in directories}
-    libraries = filter(None, map(_WHEEL_LIBRARY.fullmatch, files))
-    is_nested = any(_WHEEL_DIRECTORY.match(library[1]) for library in libraries)
-    if is_nested or len(stems) > 1 or any(f"{stem}.dist-info" not in directories for stem in stems):
+    lacks_dist_info = any(f"{stem}.dist-info" not in directories for stem in stems)
+
+    library_paths = (match[1] for match in map(_WHEEL_LIBRARY.fullmatch, files) if match)
+    is_nested = any(_WHEEL_DIRECTORY.match(path) for path in library_paths)
+
+    if is_nested or len(stems) > 1 or lacks_dist_info:
         raise AmbiguousArchiveError("a .data or .dist-info directory does not belong to the wheel")
 
 
@@ -76,14 +81,24 @@ def find_wheel_collisions(files: Iterable[str]) -> set[str]:
     places = Counter[str]()
     data_paths = set[str]()
     other_paths = set[str]()
-    for match in filter(None, map(_WHEEL_SCHEME.fullmatch, map(_fold, files))):
+    for name in files:
+        match = _WHEEL_SCHEME.fullmatch(_fold(name))
+        if match is None:
+            continue
+
         scheme, path = match.groups()
-        places[_SCHEME_DIRECTORIES.get(scheme, "") + re.sub(r"\Alib64/", "lib/", path)] += 1
-        (data_paths if scheme == "data" else other_paths).add(path)
+        place = _SCHEME_DIRECTORIES.get(scheme, "") + re.sub(r"\Alib64/", "lib/", path)
+        places[place] += 1
+        if scheme == "data":
+            data_paths.add(path)
+        else:
+            other_paths.add(path)
+
     collisions = {place for place, count in places.items() if count > 1}
     for path in data_paths:
         if not path.startswith(_PLAIN_DATA_DIRECTORIES):
-            collisions |= other_paths.intersection(path[slash.end() :] for slash in re.finditer("/", path))
+            endings = (path[slash.end() :] for slash in re.finditer("/", path))
+            collisions |= other_paths.intersection(endings)
     return collisions
 
 
@@ -104,8 +119,8 @@ def is_misleading(name: str) -> bool:
 
 def find_version(file_name: str) -> str:
     """Return the version in an artifact's file name, or an empty string if it seems to have none."""
-    found = _VERSION.search(file_name)
-    return found[0] if found else ""
+    match = _VERSION.search(file_name)
+    return match[0] if match else ""
 
 
 def unpacked_name(file_name: str) -> str:

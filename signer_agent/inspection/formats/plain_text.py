@@ -40,6 +40,7 @@ def examine_text(data: bytes) -> tuple[Obstacle | None, int]:
     if not unusual.isascii():
         stray += len(data) - len(data.decode(errors="ignore").encode())
     weight = len(data) + _LINE_WEIGHT * (lines + 1) + _ESCAPE_WEIGHT * len(unusual)
+
     if stray > 1 + _MAX_STRAY_SHARE * len(data):
         return Obstacle.BINARY, weight
     if lines > MAX_LINES:
@@ -48,8 +49,11 @@ def examine_text(data: bytes) -> tuple[Obstacle | None, int]:
         return Obstacle.STRAY_BYTES, weight
     if _has_long_line(data):
         return Obstacle.LONG_LINES, weight
+
     first_lines = data[: 2 * MAX_LINE_BYTES + 2].split(b"\n")[:2]
-    return Obstacle.ENCODING if any(map(_OTHER_ENCODING.search, first_lines)) else None, weight
+    if any(map(_OTHER_ENCODING.search, first_lines)):
+        return Obstacle.ENCODING, weight
+    return None, weight
 
 
 def _has_long_line(data: bytes) -> bool:

@@ -34,10 +34,15 @@ def is_test(name: str) -> bool:
 
 def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[bytes]:
     """Yield the chunks of a file, and add the host name of each URL outside a comment to ``addresses``."""
-    end = b""
+    overlap = b""
     for data in chunks:
-        code, end = end + data, data[-_OVERLAP_BYTES:]  # A URL may begin in one chunk and end in the next.
-        for found in _ADDRESS.finditer(code) if len(addresses) < MAX_ADDRESSES else ():
-            if not _COMMENT.search(code, max(0, found.start() - _MAX_COMMENT_BYTES), found.start()):
-                addresses.add(found[1].decode("ascii", "replace").lower())
+        code = overlap + data
+        overlap = data[-_OVERLAP_BYTES:]  # A URL may begin in one chunk and end in the next.
+
+        if len(addresses) < MAX_ADDRESSES:
+            for url in _ADDRESS.finditer(code):
+                context_start = max(0, url.start() - _MAX_COMMENT_BYTES)
+                if not _COMMENT.search(code, context_start, url.start()):
+                    addresses.add(url[1].decode("ascii", "replace").lower())
+
         yield data

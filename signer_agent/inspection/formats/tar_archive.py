@@ -101,13 +101,21 @@ class TarEntry(Frozen):
 
     def describe_mode(self, *, with_owner: bool) -> str:
         """Return everything that an installer sets besides the name and the contents."""
-        parts = [] if self.kind == _SYMBOLIC_LINK else [f"{self.mode & 0o7777:04o}"]
-        is_root = self.owner[:2] == (b"0", b"0") and {*self.owner[2:]} <= {b"", b"root"}
+        parts = []
+        if self.kind != _SYMBOLIC_LINK:
+            parts.append(f"{self.mode & 0o7777:04o}")
+
+        is_root = self.owner[:2] == (b"0", b"0") and set(self.owner[2:]) <= {b"", b"root"}
         if (with_owner or self.runs_as_owner) and not is_root:
             user_id, group_id, user, group = map(quote, self.owner)
-            parts.append(f"owner {user_id}:{group_id}" + (f" ({user}:{group})" if user or group else ""))
+            owner = f"owner {user_id}:{group_id}"
+            if user or group:
+                owner += f" ({user}:{group})"
+            parts.append(owner)
+
         if self.kind in _DEVICES:
-            parts.append(f"type {self.kind.decode()}, device {self.device[0]}:{self.device[1]}")
+            major, minor = self.device
+            parts.append(f"type {self.kind.decode()}, device {major}:{minor}")
         if self.attributes_digest:
             parts.append(f"extended attributes {self.attributes_digest}")
         return ", ".join(parts)
@@ -122,14 +130,22 @@ def is_tar(head: bytes) -> bool:
     declared = re.match(rb"[\s\0]*([0-7]+)", head[148:156])
     if len(head) < BLOCK or declared is None:
         return False
+
     header = head[:148] + b" " * 8 + head[156:BLOCK]
-    return int(declared[1], 8) in (sum(header), sum(memoryview(header).cast("b")))
+    unsigned_sum = sum(header)
+    signed_sum = sum(memoryview(header).cast("b"))
+    return int(declared[1], 8) in (unsigned_sum, signed_sum)
 
 
 def _has_checksum(block: bytes) -> bool:
-    parsed = _CHECKSUM.fullmatch(block[148:156])
+    field = block[148:156]
+    declared = _CHECKSUM.fullmatch(field)
+    if declared is None:
+        return False
+
     total = sum(block.translate(None, b"\0"))  # Most bytes are zero, and removing them speeds up the sum.
-    return parsed is not None and int(parsed[1], 8) == total - sum(block[148:156]) + 8 * 32
+    checksum = total - sum(field) + 8 * 32  # The field itself counts as eight spaces.
+    return int(declared[1], 8) == checksum
 
 
 def _check_unambiguous(is_unambiguous: object) -> None:
@@ -142,7 +158,11 @@ def _number(field: bytes) -> int:
     number = _NUMBER.fullmatch(field)
     if number is None:
         raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY)
-    return int(number[1], 8) if number[1] else int.from_bytes(number[2] or b"")
+
+    octal, binary = number.groups()
+    if octal:
+        return int(octal, 8)
+    return int.from_bytes(binary or b"")
 
 
 def _text(field: bytes) -> bytes:
@@ -156,11 +176,14 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
     begins_with_dot = set[bool]()
     npm_names = set[bytes]()
     short_names = list[bytes]()
+
     for entry in read_entries(stream):
         name = collector.read_name(entry.name)
         mode = entry.describe_mode(with_owner=collector.in_system)
         collector.budget.spend_name(mode)
-        if collector.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
+
+        is_debian_data = collector.in_system and not below
+        if is_debian_data and name.partition("/")[0] == CONTROL_DIRECTORY:
             raise AmbiguousArchiveError("the package installs files that would be mistaken for control files")
         if entry.kind == _DIRECTORY:
             collector.add_directory((below + name).rstrip("/"), mode)
@@ -168,6 +191,7 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
         if not name:
             _check_unambiguous(collector.outside)  # Only a directory can be named ".".
             continue
+
         # npm strips the first path component, even if it is ".", and then anything that looks like a root.
         if not collector.in_system:
             collector.has_dot_prefix = entry.name.startswith(b"./")
@@ -177,7 +201,9 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
                 short_names.append(entry.short_name)
+
         add_entry(stream, collector, entry, below + name, mode, below)
+
     _check_short_names(short_names, npm_names)
     collector.check_tree()
 
@@ -222,10 +248,13 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
     while any(block := stream.read(BLOCK)):
         header = _read_header(block)
         if header.kind not in _EXTENDED:
-            yield from _yield_and_skip(stream, _read_entry(header, extended, is_pax=kinds == _PAX))
+            entry = _read_entry(header, extended, is_pax=kinds == _PAX)
+            yield from _yield_and_skip(stream, entry)
             extended = {}
             kinds = b""
             continue
+
+        # Only a GNU long name and a GNU long link target may be combined.
         if kinds and kinds + header.kind not in (b"LK", b"KL"):
             raise AmbiguousArchiveError("the archive has several extended headers for one file")
         parsed = _read_extended(header.kind, _read_padded(stream, header.size))
@@ -234,7 +263,8 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
             _check_unambiguous(parsed.keys() == {b"comment"})
         else:
             extended = extended | parsed
-            kinds = kinds + header.kind
+            kinds += header.kind
+
     if kinds or len(block) % BLOCK:
         raise UnreadableArtifactError("the archive is truncated")
     _check_nothing_follows(stream)
@@ -243,9 +273,11 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
 def _yield_and_skip(stream: BoundedStream, entry: TarEntry) -> Iterator[TarEntry]:
     end = stream.position + entry.size
     yield entry
+
     for _ in stream.read_parts(end - stream.position):
-        pass
-    _check_unambiguous(not b"".join(stream.read_parts(-entry.size % BLOCK)).strip(b"\0"))
+        pass  # Skip whatever the caller left unread.
+    padding = b"".join(stream.read_parts(-entry.size % BLOCK))
+    _check_unambiguous(not padding.strip(b"\0"))
 
 
 def _read_header(block: bytes) -> TarEntry:
@@ -254,25 +286,31 @@ def _read_header(block: bytes) -> TarEntry:
         raise UnreadableArtifactError("the archive is truncated")
     if not _has_checksum(block):
         raise UnreadableArtifactError("the archive is corrupt")
+
     fields = _HEADER.unpack(block)
     name, mode, user_id, group_id, size, time, _, kind, link, form = fields[:10]
     user, group, major, minor, prefix, rest = fields[10:]
-    _number(time)
+    _number(time)  # The time is not used, but it must be well formed.
     _check_unambiguous(size.isascii())  # pnpm does not understand a binary size, and skips no data.
     _check_unambiguous(form != _OLDEST or kind not in _EXTENDED)
+
     ids = (b"%d" % _number(user_id), b"%d" % _number(group_id))
     owner = (*ids, user.partition(b"\0")[0], group.partition(b"\0")[0])
+
     if form == _POSIX:
         prefix = _TIMES_AFTER_PREFIX.sub(b"", prefix)
     name = _text(name)
     link = _text(link)
     prefix = _text(prefix)
+
     _check_unambiguous(name and not any(rest))
     _check_unambiguous(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
     _check_unambiguous(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
     # Python treats an old-style file entry with a trailing slash as a directory, regardless of its long name.
     _check_unambiguous(kind != b"\0" or not name.endswith(b"/"))
-    name = prefix + b"/" + name if prefix else name
+
+    if prefix:
+        name = prefix + b"/" + name
     return TarEntry(
         name=name,
         kind=kind,
@@ -289,34 +327,44 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
     if header.is_file:
         _check_unambiguous(not name.endswith(b"/"))
     else:
-        _check_unambiguous(
-            header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES) and not header.size
-        )
+        _check_unambiguous(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES))
+        _check_unambiguous(not header.size)
     if not extended:
         return header
+
     _check_unambiguous(header.link or b"linkpath" not in extended)
     if b"size" in extended and extended[b"size"] != b"%d" % header.size:
         raise AmbiguousArchiveError("the archive declares two different sizes for one file")
+
     owner = tuple(map(extended.get, _OWNER_KEYS, header.owner))
     _check_unambiguous(max(map(len, owner)) <= _MAX_OWNER_BYTES)
-    attributes = sorted(item for item in extended.items() if _ATTRIBUTE.match(item[0]))
+
+    attributes = sorted((key, value) for key, value in extended.items() if _ATTRIBUTE.match(key))
+    attributes_digest = ""
+    if attributes:
+        attributes_digest = hashlib.sha256(repr(attributes).encode()).hexdigest()[:32]
+
+    is_name_safe_for_npm = name.isascii() or (is_pax and name == header.name)
     return replace(
         header,
         name=name,
         link=extended.get(b"linkpath", header.link),
         owner=owner,
         has_capabilities=_CAPABILITY in extended,
-        attributes_digest=hashlib.sha256(repr(attributes).encode()).hexdigest()[:32] if attributes else "",
-        short_name=b"" if name.isascii() or (is_pax and name == header.name) else header.name,
+        attributes_digest=attributes_digest,
+        short_name=b"" if is_name_safe_for_npm else header.name,
     )
 
 
 def _read_padded(stream: BoundedStream, size: int) -> bytes:
     if size > _MAX_HEADER_BYTES:
         raise UnreadableArtifactError("the archive has an extended header that is too large")
-    data = stream.read(-(-size // BLOCK) * BLOCK)
+
+    padding_size = -size % BLOCK
+    data = stream.read(size + padding_size)
     if len(data) < size:
         raise UnreadableArtifactError("the archive is truncated")
+
     _check_unambiguous(size and not any(data[size:]))  # Python would parse the padding as additional records.
     _check_unambiguous(not any(is_tar(data[at : at + BLOCK]) for at in range(0, size, BLOCK)))
     return data[:size]
@@ -325,20 +373,29 @@ def _read_padded(stream: BoundedStream, size: int) -> bytes:
 def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
     """Parse a pax header or a GNU long name into the fields that it sets for the next entry."""
     if kind in _LONG_NAMES:
-        _check_unambiguous(_text(data) and data.endswith(b"\0"))
-        return {_LONG_NAMES[kind]: _text(data)}
+        name = _text(data)
+        _check_unambiguous(name and data.endswith(b"\0"))
+        return {_LONG_NAMES[kind]: name}
+
     parsed = dict[bytes, bytes]()
-    at = 0
-    while at < len(data):
-        length = _RECORD_LENGTH.match(data, at)
-        if length is None or (at := at + int(length[1])) > len(data):
+    position = 0
+    while position < len(data):
+        length = _RECORD_LENGTH.match(data, position)
+        if length is None:
             raise UnreadableArtifactError("the archive is corrupt")
-        record = data[length.end() : at]
+        position += int(length[1])
+        if position > len(data):
+            raise UnreadableArtifactError("the archive is corrupt")
+
+        record = data[length.end() : position]
         key, _, value = record[:-1].partition(b"=")
         _check_unambiguous(_RECORD.fullmatch(record) and key not in parsed)
         parsed[key] = value
+
     # Older versions of uv stop at a newline in a value, and then use the names in the basic header.
-    _check_unambiguous(data.count(b"\n") == len(parsed) or parsed.keys().isdisjoint(_LONG_NAMES.values()))
+    has_newline_in_value = data.count(b"\n") != len(parsed)
+    if has_newline_in_value:
+        _check_unambiguous(parsed.keys().isdisjoint(_LONG_NAMES.values()))
     return parsed
 
 

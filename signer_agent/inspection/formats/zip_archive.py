@@ -95,14 +95,18 @@ class ZipMember(Frozen):
     def mode(self) -> str:
         """The permissions, with everything that decides whether an installer applies them."""
         mode = self.unix_mode
-        is_directory = self.raw_name.endswith(b"/")
         parts = [f"{stat.S_IMODE(mode):04o}"] if mode else []
         if stat.S_ISLNK(mode):
             parts.append("symbolic link")
-        if not is_directory and (mode & 0o111 or stat.S_ISLNK(mode)):
+
+        is_directory = self.raw_name.endswith(b"/")
+        is_executable = mode & 0o111
+        if not is_directory and (is_executable or stat.S_ISLNK(mode)):
             # pip applies executable bits only with a file type, and uv only if the zip was made on Unix.
-            parts += [] if stat.S_IFMT(mode) else ["without a file type"]
-            parts += [] if self.system == _UNIX else [f"made on system {self.system}"]
+            if not stat.S_IFMT(mode):
+                parts.append("without a file type")
+            if self.system != _UNIX:
+                parts.append(f"made on system {self.system}")
         return ", ".join(parts)
 
 
@@ -129,15 +133,19 @@ def _list_ends(descriptor: int, size: int) -> list[int]:
     start = max(0, size - _END_SEARCH_BYTES)
     # Exclude the fields of a final record from the search, because they may contain the signature by chance.
     tail = pread(descriptor, size - start, start)[: 4 - _END.size]
-    return [start + found.start() for found in re.finditer(b"PK\5\6", tail)]
+    return [start + match.start() for match in re.finditer(b"PK\5\6", tail)]
 
 
 def has_zip_at_end(descriptor: int, size: int) -> bool:
     """Return whether Python or Java could find a zip at the end of a file, however the file begins."""
-    for at in _list_ends(descriptor, size):
-        length = _END.unpack(pread(descriptor, _END.size, at))[5]
-        begins = pread(descriptor, 4, at - length) if length <= at else b""
-        if begins == b"PK\1\2" or pread(descriptor, 4, max(0, at - _LOCATOR_64.size)) == b"PK\6\7":
+    for end in _list_ends(descriptor, size):
+        directory_length = _END.unpack(pread(descriptor, _END.size, end))[5]
+        directory_start = end - directory_length
+        if directory_start >= 0 and pread(descriptor, 4, directory_start) == b"PK\1\2":
+            return True
+
+        locator_start = max(0, end - _LOCATOR_64.size)
+        if pread(descriptor, 4, locator_start) == b"PK\6\7":
             return True
     return False
 
@@ -149,15 +157,22 @@ def read_zip(descriptor: int, size: int, collector: FileCollector, file_name: st
     if file_name.endswith(".whl"):
         # A false end record can begin in the last byte of the directory. The real one needs 8 bytes to match.
         _check_no_other_end(read_part(descriptor, 0, directory.start + directory.length + 7))
-    end = directory.start
-    files_end, padding = _find_signing_block(descriptor, end) if file_name.endswith(".apk") else (end, 0)
+
+    files_end = directory.start
+    padding = 0
+    if file_name.endswith(".apk"):
+        files_end, padding = _find_signing_block(descriptor, directory.start)
+
+    # Each member must begin where the previous one ends, so that nothing can hide between them.
     position = members[0].start if members else files_end
     _add_program_in_front(descriptor, position, collector)
     for member in members:
         _check_agreement(member.start == position)
         data_start, position = _check_local_header(descriptor, member)
-        _add_member(member, _read_data(descriptor, member, data_start, collector.budget), collector)
+        data = _read_data(descriptor, member, data_start, collector.budget)
+        _add_member(member, data, collector)
     _check_agreement(files_end - padding <= position <= files_end)
+
     collector.check_tree()
 
 
@@ -177,21 +192,24 @@ def _find_signing_block(descriptor: int, end: int) -> tuple[int, int]:
     tail = pread(descriptor, _SIGNING_BLOCK_END.size, max(0, end - _SIGNING_BLOCK_END.size))
     length, magic = _SIGNING_BLOCK_END.unpack(tail.ljust(_SIGNING_BLOCK_END.size))
     start = end - length - 8  # The length is stored at both ends of the block, and excludes the first copy.
-    if magic != b"APK Sig Block 42" or start < 0 or not len(tail) <= length <= _MAX_SIGNING_BLOCK_BYTES:
+    has_valid_length = start >= 0 and len(tail) <= length <= _MAX_SIGNING_BLOCK_BYTES
+    if magic != b"APK Sig Block 42" or not has_valid_length:
         return end, 0
+
     block = pread(descriptor, end - start, start)
     if block[:8] != tail[:8] or b"PK\3\4" in block:
         return end, 0
+
     before = pread(descriptor, min(start, _PAGE_BYTES), max(0, start - _PAGE_BYTES))
-    return start, len(before) - len(before.rstrip(b"\0"))
+    padding = len(before) - len(before.rstrip(b"\0"))
+    return start, padding
 
 
 def _add_program_in_front(descriptor: int, size: int, collector: FileCollector) -> None:
     if size:
         _check_agreement(pread(descriptor, 2, 0) != b"PK")
-        collector.add_file(
-            _PROGRAM_IN_FRONT, size, collector.budget.spend_chunks(read_part(descriptor, 0, size))
-        )
+        data = collector.budget.spend_chunks(read_part(descriptor, 0, size))
+        collector.add_file(_PROGRAM_IN_FRONT, size, data)
 
 
 def _add_member(member: ZipMember, data: Iterator[bytes], collector: FileCollector) -> None:
@@ -199,11 +217,13 @@ def _add_member(member: ZipMember, data: Iterator[bytes], collector: FileCollect
     if not member.raw_name.isascii() and not member.flags & _UTF_8:
         raise AmbiguousArchiveError("the archive has a non-ASCII file name whose encoding is not declared")
     name = collector.read_name(member.raw_name)
+
     is_directory = member.raw_name.endswith(b"/")
     if is_directory:
         _check_agreement(not any(data))
         collector.add_directory(name, member.mode)
         return
+
     kind = stat.S_IFMT(member.unix_mode)
     if kind not in (0, stat.S_IFREG, stat.S_IFLNK) or member.attributes & _DOS_LABEL_OR_DIRECTORY:
         raise AmbiguousArchiveError("the archive has an entry that only some installers treat as a file")
@@ -211,6 +231,7 @@ def _add_member(member: ZipMember, data: Iterator[bytes], collector: FileCollect
         target = b"".join(data)  # pip and Java write a regular file, but unzip creates a symbolic link.
         collector.check_link(name, target.decode("utf-8", "backslashreplace"))
         data = iter([target])
+
     if name:
         collector.add_file(name, member.size, data, mode=member.mode)
 
@@ -219,18 +240,21 @@ def _read_data(descriptor: int, member: ZipMember, start: int, budget: ResourceB
     """Yield the contents of a file, and check that a streaming reader finds the same end."""
     packed = read_part(descriptor, start, member.packed_size)
     is_deflated = member.method == _DEFLATED
+    chunks = inflate_raw(packed, budget) if is_deflated else budget.spend_chunks(packed)
+
     checksum = 0
     size = 0
     tail = b""
-    for data in inflate_raw(packed, budget) if is_deflated else budget.spend_chunks(packed):
+    for data in chunks:
         checksum = crc32(data, checksum)
-        size = size + len(data)
+        size += len(data)
         if not is_deflated and member.flags & _HAS_DESCRIPTOR:
             # A streaming reader can only find the end of such a file by searching for a signature.
             _check_agreement(not _SIGNATURE.search(tail + data))
             tail = data[-3:]
         yield data
-    if (checksum, size) != (member.checksum, member.size):
+
+    if checksum != member.checksum or size != member.size:
         raise UnreadableArtifactError("the archive is corrupt")
 
 
@@ -239,47 +263,66 @@ def _find_directory(descriptor: int, size: int) -> _Directory:
     end = max(_list_ends(descriptor, size), default=-1)
     if end < 0:
         raise UnreadableArtifactError("the archive is truncated")
+
     record = pread(descriptor, size - end, end)
     _, *values, comment_length = _END.unpack_from(record)
     if len(record) != _END.size + comment_length or _SIGNATURE.search(record, _END.size):
         raise AmbiguousArchiveError("there is extra data after the end of the archive")
+
     locator = pread(descriptor, _LOCATOR_64.size, max(0, end - _LOCATOR_64.size))
     if locator.startswith(b"PK\6\7"):
         # Python follows a locator whenever there is one, and other readers only if a value has overflowed.
         end -= _LOCATOR_64.size + _END_64.size
         _check_agreement(end >= 0 and _LOCATOR_64.unpack(locator)[1:] == (0, end, 1))
-        signature, length, _, _, *wide_values = _END_64.unpack(pread(descriptor, _END_64.size, end))
-        _check_agreement((signature, length) == (b"PK\6\6", _END_64.size - 12))
-        overflows = (_MAX_16,) * 4 + (_MAX_32,) * 2
-        for value, wide, overflow in zip(values, wide_values, overflows, strict=True):
-            _check_agreement(value in (wide, overflow))
-        values = wide_values
+        values = _read_zip64_end(descriptor, end, values)
+
     disk, directory_disk, count_on_disk, count, length, start = values
+    _check_agreement(disk == 0 and directory_disk == 0 and count_on_disk == count)
+
     origin = end - start - length
-    _check_agreement((disk, directory_disk, count_on_disk) == (0, 0, count) and origin >= 0)
-    _check_agreement(not origin or pread(descriptor, 4, start) != b"PK\1\2")
+    _check_agreement(origin >= 0)
+    if origin:  # A reader that ignores the origin must not find another directory.
+        _check_agreement(pread(descriptor, 4, start) != b"PK\1\2")
     return _Directory(start=origin + start, length=length, count=count, origin=origin)
+
+
+def _read_zip64_end(descriptor: int, start: int, narrow_values: list[int]) -> list[int]:
+    """Return the values of the zip64 end record, which must agree with those of the ordinary end record."""
+    signature, length, _, _, *wide_values = _END_64.unpack(pread(descriptor, _END_64.size, start))
+    _check_agreement(signature == b"PK\6\6" and length == _END_64.size - 12)
+
+    overflows = (_MAX_16,) * 4 + (_MAX_32,) * 2
+    for narrow, wide, overflow in zip(narrow_values, wide_values, overflows, strict=True):
+        _check_agreement(narrow in (wide, overflow))
+    return wide_values
 
 
 def _list_members(descriptor: int, directory: _Directory) -> Iterator[ZipMember]:
     if directory.length > _MAX_LIST_BYTES:
         raise UnreadableArtifactError("the zip's central directory is too large")
     listed = b"".join(read_part(descriptor, directory.start, directory.length))
-    at = 0
+
+    position = 0
     for _ in range(directory.count):
-        if listed[at : at + 4] != b"PK\1\2" or at + _LISTED.size > len(listed):
+        if listed[position : position + 4] != b"PK\1\2" or position + _LISTED.size > len(listed):
             raise UnreadableArtifactError("the archive is corrupt")
-        fields = _LISTED.unpack_from(listed, at)
+
+        fields = _LISTED.unpack_from(listed, position)
         _, made_by, version, flags, method, _, _, checksum, packed_size, size = fields[:10]
         name_length, extra_length, comment_length, disk, _, attributes, start = fields[10:]
-        name_end = at + _LISTED.size + name_length
-        raw_name = listed[at + _LISTED.size : name_end]
+
+        name_start = position + _LISTED.size
+        name_end = name_start + name_length
         extra_end = name_end + extra_length
-        at = extra_end + comment_length
+        position = extra_end + comment_length
+
         _check_supported(version, flags, method)
-        _check_agreement(not disk and not _SIGNATURE.search(listed, name_end - name_length, at))
+        _check_agreement(not disk)
+        _check_agreement(not _SIGNATURE.search(listed, name_start, position))
+        raw_name = listed[name_start:name_end]
         zip64 = _read_extra_fields(listed[name_end:extra_end], raw_name, padding=b"")
         size, packed_size, start = _widen((size, packed_size, start), zip64)
+
         yield ZipMember(
             raw_name=raw_name,
             flags=flags,
@@ -291,35 +334,43 @@ def _list_members(descriptor: int, directory: _Directory) -> Iterator[ZipMember]
             system=made_by >> 8,
             attributes=attributes,
         )
-    _check_agreement(at == len(listed))
+
+    _check_agreement(position == len(listed))
 
 
 def _check_supported(version: int, flags: int, method: int) -> None:
     has_other_flags = flags & ~(_COMPRESSION_LEVEL | _HAS_DESCRIPTOR | _UTF_8)
-    if has_other_flags or method not in (_STORED, _DEFLATED) or version & 0xFF > _MAX_VERSION_NEEDED:
+    has_other_method = method not in (_STORED, _DEFLATED)
+    needs_later_version = version & 0xFF > _MAX_VERSION_NEEDED
+    if has_other_flags or has_other_method or needs_later_version:
         raise AmbiguousArchiveError("a file in the archive is encrypted or uses an uncommon zip feature")
 
 
 def _read_extra_fields(extra: bytes, raw_name: bytes, *, padding: bytes) -> bytes | None:
     """Return the zip64 field if there is one, and reject any field that is not known to be harmless."""
     _check_agreement(not _SIGNATURE.search(extra))
+
     zip64 = None
-    at = 0
+    field_start = 0
     end = len(extra.rstrip(padding))
-    while at < end:
-        _check_agreement(at + 4 <= len(extra))
-        kind, length = struct.unpack_from("<2H", extra, at)
-        data = extra[at + 4 : at + 4 + length]
-        at = at + 4 + length
-        _check_agreement(at <= len(extra))
+    while field_start < end:
+        data_start = field_start + 4
+        _check_agreement(data_start <= len(extra))
+        kind, length = struct.unpack_from("<2H", extra, field_start)
+        field_end = data_start + length
+        _check_agreement(field_end <= len(extra))
+        data = extra[data_start:field_end]
+
         if kind == _ZIP_64:
             _check_agreement(zip64 is None and length <= struct.calcsize("<3QL"))
             zip64 = data
         elif kind == _UNICODE_NAME:  # Python uses this name since version 3.12.
             if data != b"\1" + crc32(raw_name).to_bytes(4, "little") + raw_name:
                 raise AmbiguousArchiveError("the archive has two names for one file")
-        elif not _HARMLESS_EXTRA_FIELD.fullmatch(extra, at - length - 4, at):
+        elif not _HARMLESS_EXTRA_FIELD.fullmatch(extra, field_start, field_end):
             raise AmbiguousArchiveError(f"the archive has an unknown or malformed extra field, {kind:#06x}")
+        field_start = field_end
+
     return zip64
 
 
@@ -328,9 +379,11 @@ def _widen(values: tuple[int, ...], zip64: bytes | None) -> tuple[int, ...]:
     if zip64 is None:
         _check_agreement(_MAX_32 not in values)
         return values
+
     wide = [number for (number,) in struct.iter_unpack("<Q", zip64[: len(zip64) // 8 * 8])]
     if len(wide) == values.count(_MAX_32):
         return tuple(wide.pop(0) if value == _MAX_32 else value for value in values)
+
     # Some writers also repeat values that fit. Some readers then go by position, and others take the next
     # number for each value that has overflowed.
     by_position = (*wide, *values[len(wide) :])
@@ -351,26 +404,38 @@ def _check_local_header(descriptor: int, member: ZipMember) -> tuple[int, int]:
     fields = _LOCAL.unpack(header)
     _, version, flags, method, _, _, checksum, packed_size, size, name_length, extra_length = fields
     _check_supported(version, flags, method)
+
     rest = pread(descriptor, name_length + extra_length, member.start + _LOCAL.size)
-    _check_agreement((rest[:name_length], method) == (member.raw_name, member.method))
-    relevant_flags = _HAS_DESCRIPTOR | (0 if member.raw_name.isascii() else _UTF_8)
+    _check_agreement(rest[:name_length] == member.raw_name)
+    _check_agreement(method == member.method)
+    relevant_flags = _HAS_DESCRIPTOR
+    if not member.raw_name.isascii():
+        relevant_flags |= _UTF_8
     _check_agreement(flags & relevant_flags == member.flags & relevant_flags)
+
     # Android's zipalign pads the local header with zeros.
     zip64 = _read_extra_fields(rest[name_length:], member.raw_name, padding=b"\0")
     stated = (checksum, *_widen((size, packed_size), zip64))
     listed = (member.checksum, member.size, member.packed_size)
+
     start = member.start + _LOCAL.size + len(rest)
     end = start + member.packed_size
     if not flags & _HAS_DESCRIPTOR:
         _check_agreement(stated == listed)
         return start, end
+
     _check_agreement(all(value in (0, wanted) for value, wanted in zip(stated, listed, strict=True)))
-    is_wide = zip64 is not None or max(member.size, member.packed_size) >= _MAX_32
+    expected = _expected_descriptor(member, has_zip64=zip64 is not None)
+    _check_agreement(pread(descriptor, len(expected), end) == expected)
+    return start, end + len(expected)
+
+
+def _expected_descriptor(member: ZipMember, *, has_zip64: bool) -> bytes:
+    """Return the only data descriptor that may follow a file's data."""
+    is_wide = has_zip64 or max(member.size, member.packed_size) >= _MAX_32
     # Java reads a narrow descriptor for any small file.  If the file is empty, the sizes still match, and
     # Java takes the rest of a wide descriptor for the end of the archive.
     _check_agreement(member.size or not is_wide)
-    expected = struct.pack(
-        "<4sL2Q" if is_wide else "<4s3L", b"PK\7\10", member.checksum, member.packed_size, member.size
-    )
-    _check_agreement(pread(descriptor, len(expected), end) == expected)
-    return start, end + len(expected)
+
+    layout = "<4sL2Q" if is_wide else "<4s3L"
+    return struct.pack(layout, b"PK\7\10", member.checksum, member.packed_size, member.size)
