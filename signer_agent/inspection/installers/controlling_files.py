@@ -6,7 +6,7 @@ changed. This code matches untrusted text, so it runs only in the sandbox.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from quorumseal.record.severity import Severity
@@ -21,16 +21,12 @@ from signer_agent.inspection.installers.tables import (
     SOURCE_DISTRIBUTION,
     WHEEL,
     Row,
+    Table,
     find_controlling_files,
     list_tables,
 )
 from signer_agent.inspection.inventory import Inventory, Obstacle, Versions
-from signer_agent.inspection.observations import (
-    Detail,
-    Observation,
-    observe,
-    observe_new,
-)
+from signer_agent.inspection.observations import Detail, Observation, observe, observe_new
 
 CONTROLLING_FILE: Final = "controlling-file"
 _NODE_SUFFIXES: Final = ("", ".js", "/index.js", "/package.json")
@@ -38,56 +34,91 @@ _NODE_SUFFIXES: Final = ("", ".js", "/index.js", "/package.json")
 
 def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions) -> Iterator[Observation]:
     """Yield a finding for each controlling file that was added, changed, or removed, and for new paths."""
-    before = find_controlling_files(old)
-    now = find_controlling_files(new)
-    old_manifests = _read_manifests(old, before)
-    manifests = _read_manifests(new, now)
-    if unread := [name for name, manifest in manifests.items() if not manifest]:
-        message = "Cannot read these files, so the scripts and dependencies that they declare are unknown"
-        yield observe(Severity.CRITICAL, "unread-files", message, unread)
-    scripts = []
-    for name, manifest in manifests.items():
-        known = npm.list_install_scripts(old_manifests.get(name, {}))
-        for script, command in npm.list_install_scripts(manifest).items():
-            scripts.append(command)
-            if script not in known:
-                yield _describe_new_code(AT_INSTALLATION, [name, Detail(f"{script}: {command}", sign="+")])
-    for name in sorted(before.keys() | now.keys(), key=lambda name: (name.count("/"), name)):
-        row = now.get(name) or before[name]
-        if name not in before and row.runs:
-            yield _describe_new_code(row.runs, [name, *compare_text("", new.texts.get(name, ""))])
-        elif changes := _list_changes(
-            name, row, old if name in before else None, new if name in now else None
-        ):
-            yield _describe_change(changes)
-    tables = [*list_tables(new)]
+    tables = list(list_tables(new))
+    old_rows = find_controlling_files(old)
+    new_rows = find_controlling_files(new)
+    old_manifests = _read_manifests(old, old_rows)
+    manifests = _read_manifests(new, new_rows)
+
+    # 1. Compare the controlling files themselves.
+    yield from _report_manifests(old_manifests, manifests)
+    yield from _report_changed_files(old, new, old_rows, new_rows)
+
+    # 2. Compare the other files that an install script names.
+    scripts = list[str]()
+    for manifest in manifests.values():
+        scripts += npm.list_install_scripts(manifest).values()
     if DEBIAN in tables:
-        scripts += (new.texts.get(name, "") for name, row in now.items() if row.runs)
-    for name in sorted((_list_named_files(scripts, old) | _list_named_files(scripts, new)) - now.keys()):
+        scripts += [new.texts.get(name, "") for name, row in new_rows.items() if row.runs]
+
+    named_files = _list_named_files(scripts, old) | _list_named_files(scripts, new)
+    for name in sorted(named_files - new_rows.keys()):
         if old.files.get(name) != new.files.get(name):
             yield _describe_change([Detail(name, note="named in an install script")])
-    # npm runs more of a local dependency's scripts, and we cannot tell which files it consists of.
-    local = [line for manifest in manifests.values() for line in npm.list_local_dependencies(manifest)]
-    # A shrinkwrap can make any dependency local, and npm reads it differently from other JSON parsers.
-    local += (name for name in now if NPM in tables and name.casefold() == "npm-shrinkwrap.json")
-    if local:
-        yield observe(
-            Severity.WARNING,
-            "local-dependency",
-            "Dependencies that may be local files, whose scripts were not compared",
-            local,
-        )
-    if (NPM in tables or SOURCE_DISTRIBUTION in tables) and (links := [*_list_links(old, new)]):
-        yield observe(
-            Severity.WARNING,
-            "package-link",
-            "Links, which installers skip or resolve in different ways",
-            links,
-        )
+
+    # 3. Report the other ways in which a file can take effect.
+    yield from _report_local_dependencies(manifests.values(), new_rows, tables)
+    if NPM in tables or SOURCE_DISTRIBUTION in tables:
+        if links := list(_list_links(old, new)):
+            message = "Links, which installers skip or resolve in different ways"
+            yield observe(Severity.WARNING, "package-link", message, links)
     yield from _report_new_paths(old, new, manifests.values(), versions)
+
     if scripts or SOURCE_DISTRIBUTION in tables:
         runner = "An install script" if scripts else "Building this package from source"
         yield observe(Severity.FACT, "runs-any-file", f"{runner} can run any file in the package")
+
+
+def _report_manifests(
+    old_manifests: Mapping[str, npm.Manifest], manifests: Mapping[str, npm.Manifest]
+) -> Iterator[Observation]:
+    """Report the npm manifests that cannot be read, and the install scripts that are new."""
+    unread = [name for name, manifest in manifests.items() if not manifest]
+    if unread:
+        message = "Cannot read these files, so the scripts and dependencies that they declare are unknown"
+        yield observe(Severity.CRITICAL, "unread-files", message, unread)
+
+    for name, manifest in manifests.items():
+        known = npm.list_install_scripts(old_manifests.get(name, {}))
+        for script, command in npm.list_install_scripts(manifest).items():
+            if script not in known:
+                yield _describe_new_code(AT_INSTALLATION, [name, Detail(f"{script}: {command}", sign="+")])
+
+
+def _report_changed_files(
+    old: Inventory, new: Inventory, old_rows: Mapping[str, Row], new_rows: Mapping[str, Row]
+) -> Iterator[Observation]:
+    """Report each controlling file that was added, changed, or removed, starting at the top level."""
+    for name in sorted(old_rows.keys() | new_rows.keys(), key=lambda name: (name.count("/"), name)):
+        if name not in new_rows:
+            yield _describe_change([Detail(name, note="removed")])
+            continue
+
+        row = new_rows[name]
+        is_added = name not in old_rows
+        if is_added and row.runs:
+            lines = compare_text("", new.texts.get(name, ""))
+            yield _describe_new_code(row.runs, [name, *lines])
+            continue
+
+        changes = _list_changes(name, row, None if is_added else old, new)
+        if changes:
+            yield _describe_change(changes)
+
+
+def _report_local_dependencies(
+    manifests: Iterable[npm.Manifest], controlling: Iterable[str], tables: Sequence[Table]
+) -> Iterator[Observation]:
+    # npm runs more of a local dependency's scripts, and we cannot tell which files it consists of.
+    local = [line for manifest in manifests for line in npm.list_local_dependencies(manifest)]
+
+    # A shrinkwrap can make any dependency local, and npm reads it differently from other JSON parsers.
+    if NPM in tables:
+        local += [name for name in controlling if name.casefold() == "npm-shrinkwrap.json"]
+
+    if local:
+        message = "Dependencies that may be local files, whose scripts were not compared"
+        yield observe(Severity.WARNING, "local-dependency", message, local)
 
 
 def _read_manifests(inventory: Inventory, rows: Mapping[str, Row]) -> dict[str, npm.Manifest]:
@@ -105,26 +136,29 @@ def _describe_new_code(when: str, details: Iterable[Detail | str]) -> Observatio
     return observe_new(Severity.CRITICAL, code, f"code that runs automatically {when}", details)
 
 
-def _list_changes(name: str, row: Row, old: Inventory | None, new: Inventory | None) -> list[Detail]:
+def _list_changes(name: str, row: Row, old: Inventory | None, new: Inventory) -> list[Detail]:
     """Return a controlling file's name and changed lines, or an empty list if all its changes are exempt."""
-    if new is None:
-        return [Detail(name, note="removed")]
     file = new.files[name]
-    text = new.texts.get(name)
-    old_text = old.texts.get(name) if old else ""
     if file.link:  # An installer follows the link to a file that may have changed.
         return [Detail(name, note=f"a link to {file.link}, which was not compared")]
-    was = old.files[name] if old else None
-    if was and was.is_installed_like(file):
+
+    old_file = old.files[name] if old else None
+    if old_file and old_file.is_installed_like(file):
         return []
+
+    text = new.texts.get(name)
+    old_text = old.texts.get(name) if old else ""
     if text is None or old_text is None or file.obstacle is Obstacle.BINARY:
         return [Detail(name, note="its lines were not compared, so use the diff")]
+
     lines = row.compare(old_text, text)
-    if was is None:
+    if old_file is None:
         return [Detail(name, is_new_file=True), *lines]
-    if was.mode != file.mode:
-        return [Detail(name, note=f"mode {file.mode}, previously {was.mode}"), *lines]
-    return [Detail(name), *lines] if lines or file.obstacle is Obstacle.STRAY_BYTES else []
+    if old_file.mode != file.mode:
+        return [Detail(name, note=f"mode {file.mode}, previously {old_file.mode}"), *lines]
+    if lines or file.obstacle is Obstacle.STRAY_BYTES:
+        return [Detail(name), *lines]
+    return []
 
 
 def _list_links(old: Inventory, new: Inventory) -> Iterator[str]:
@@ -145,19 +179,32 @@ def _report_new_paths(
     old: Inventory, new: Inventory, manifests: Iterable[npm.Manifest], versions: Versions
 ) -> Iterator[Observation]:
     """Report new names under which a file can replace another package's file, or land on the ``PATH``."""
+    for pattern in _list_path_patterns(new, manifests):
+        known = _match_paths(pattern, old)
+        unknown = _match_paths(pattern, new) - known
+        added = sorted(path for path in unknown if versions.previous_name(path) not in known)
+        if not added:
+            continue
+
+        if pattern is WHEEL.paths:
+            things = "top-level modules or files outside the package"
+            yield observe_new(Severity.WARNING, "new-module", things, added)
+        else:
+            things = "paths where other software may pick up a file"
+            yield observe_new(Severity.WARNING, "new-path", things, added)
+
+
+def _list_path_patterns(inventory: Inventory, manifests: Iterable[npm.Manifest]) -> list[re.Pattern[str]]:
+    """Return the path patterns of an artifact's tables, and one for its npm command directories."""
+    patterns = [table.paths for table in list_tables(inventory) if table.paths]
+
     directories = (npm.find_command_directory(manifest) for manifest in manifests)
     commands = [re.escape(directory) + ".*" for directory in directories if directory is not None]
-    patterns = [table.paths for table in list_tables(new) if table.paths]
     if commands:
         patterns.append(re.compile(f"(?:.*/)?(?:{'|'.join(commands)})", re.IGNORECASE | re.DOTALL))
-    for pattern in patterns:
-        known, now = ({found[0] for found in map(pattern.match, side.files) if found} for side in (old, new))
-        added = sorted(path for path in now - known if versions.previous_name(path) not in known)
-        if added and pattern is WHEEL.paths:
-            yield observe_new(
-                Severity.WARNING, "new-module", "top-level modules or files outside the package", added
-            )
-        elif added:
-            yield observe_new(
-                Severity.WARNING, "new-path", "paths where other software may pick up a file", added
-            )
+    return patterns
+
+
+def _match_paths(pattern: re.Pattern[str], inventory: Inventory) -> set[str]:
+    """Return the beginnings of file names that a pattern matches."""
+    return {match[0] for match in map(pattern.match, inventory.files) if match}

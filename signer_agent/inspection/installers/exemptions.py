@@ -72,7 +72,9 @@ _DEBIAN_RANGE: Final = re.compile(r" \([<>=]{1,2} \d[\w.+~:-]*+\)")
 
 def compare_text(old: str, new: str, forms: Sequence[re.Pattern[str]] = ()) -> list[Detail]:
     """Return the lines that differ. Only a line feed ends a line."""
-    return list_differences(*([_apply(forms, line) for line in _split(text)] for text in (old, new)))
+    old_lines = [_apply(forms, line) for line in _split(old)]
+    new_lines = [_apply(forms, line) for line in _split(new)]
+    return list_differences(old_lines, new_lines)
 
 
 def compare_python_metadata(old: str, new: str) -> list[Detail]:
@@ -80,8 +82,8 @@ def compare_python_metadata(old: str, new: str) -> list[Detail]:
 
     def read(text: str) -> list[Line]:
         header = re.split(r"\n\r?\n", text, maxsplit=1)[0]
-        fields = filter(None, re.split(r"\n(?![ \t])", header))
-        compared = (field for field in fields if not _DESCRIPTIVE_HEADER.fullmatch(field))
+        fields = re.split(r"\n(?![ \t])", header)
+        compared = (field for field in fields if field and not _DESCRIPTIVE_HEADER.fullmatch(field))
         return [_apply((_HEADER_VERSION, REQUIRES_DIST), field) for field in compared]
 
     return list_differences(read(old), read(new))
@@ -95,7 +97,9 @@ def compare_debian_control(old: str, new: str) -> list[Detail]:
             return Line(_DEBIAN_RANGE.sub("", line), line)
         return _apply((DEBIAN_NUMBER,), line)
 
-    return list_differences([*map(read, _split(old))], [*map(read, _split(new))])
+    old_lines = [read(line) for line in _split(old)]
+    new_lines = [read(line) for line in _split(new)]
+    return list_differences(old_lines, new_lines)
 
 
 def _split(text: str) -> list[str]:
@@ -108,9 +112,12 @@ def _apply(forms: Iterable[re.Pattern[str]], line: str) -> Line:
     If a form matches, the compared text omits the version or range. It is marked with line feeds, so that it
     can never equal a line that matched no form.
     """
-    for form in forms if len(line) <= _MAX_FORM_CHARS else ():
-        if found := form.fullmatch(line):
-            return Line(f"\n{line[: found.start('free')]}\n{line[found.end('free') :]}", line)
+    if len(line) <= _MAX_FORM_CHARS:
+        for form in forms:
+            if match := form.fullmatch(line):
+                free_start, free_end = match.span("free")
+                return Line(f"\n{line[:free_start]}\n{line[free_end:]}", line)
+
     return Line(line, line, bypasses_registry=bool(_REQUIRES_URL.match(line)))
 
 
@@ -121,12 +128,15 @@ def list_differences(old: Sequence[Line], new: Sequence[Line]) -> list[Detail]:
     """
     if [line.compared for line in old] == [line.compared for line in new]:
         return []
+
     removed = _subtract(old, new, "-")
     added = _subtract(new, old, "+")
     lines = [*removed[:_LEADING_REMOVED_LINES], *added, *removed[_LEADING_REMOVED_LINES:]]
-    return [line for line in lines if line.text.strip()] or [
-        Detail("(only blank lines or the order of lines changed)")
-    ]
+
+    non_blank = [line for line in lines if line.text.strip()]
+    if not non_blank:
+        return [Detail("(only blank lines or the order of lines changed)")]
+    return non_blank
 
 
 def _subtract(lines: Iterable[Line], others: Iterable[Line], sign: str) -> list[Detail]:

@@ -11,9 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final, TypeAlias
 
 from signer_agent.inspection.installers.exemptions import Line, list_differences
-from signer_agent.inspection.observations import (
-    Detail,
-)
+from signer_agent.inspection.observations import Detail
 
 Manifest: TypeAlias = Mapping[str, object]
 
@@ -79,26 +77,38 @@ def compare_manifests(old_text: str, new_text: str) -> list[Detail]:
     new = read_manifest(new_text)
     old_scripts = list_install_scripts(old)
     new_scripts = list_install_scripts(new)
-    ignored = _IGNORED_KEYS if old_scripts or new_scripts else _IGNORED_KEYS | _KEYS_FOR_SCRIPTS
+
+    ignored = _IGNORED_KEYS
+    if not old_scripts and not new_scripts:
+        ignored = _IGNORED_KEYS | _KEYS_FOR_SCRIPTS
     reported = {f"scripts.{name}" for name in new_scripts.keys() - old_scripts.keys()}
-    before, after = (
-        sorted(line for key, line in _list_settings(manifest, ignored) if key not in reported)
-        for manifest in (old, new)
-    )
+
+    before = sorted(line for key, line in _list_settings(old, ignored) if key not in reported)
+    after = sorted(line for key, line in _list_settings(new, ignored) if key not in reported)
     return list_differences(before, after)
 
 
 def _list_settings(manifest: Manifest, ignored: frozenset[str]) -> Iterator[tuple[str, Line]]:
     """Yield a key and a line for each setting, and for each entry of a setting that is an object."""
     for key, setting in manifest.items():
-        if key in ignored or (setting == {} and key in ("scripts", *_KEYS_WITH_RANGES)):
+        if key in ignored:
             continue
-        entries = {(key, name): value for name, value in _as_object(setting).items()}
-        for path, value in entries.items() or [((key,), setting)]:
-            is_free = len(path) > 1 and key in _KEYS_WITH_RANGES and is_plain_range(value)
-            name = ".".join(part if "." not in part else json.dumps(part) for part in path)
-            compared = json.dumps([path] if is_free else [path, value])
-            yield name, Line(compared, _describe(name, value), _bypasses_registry(key, value))
+        if setting == {} and key in ("scripts", *_KEYS_WITH_RANGES):
+            continue
+
+        if entries := _as_object(setting):
+            for name, value in entries.items():
+                is_free = key in _KEYS_WITH_RANGES and is_plain_range(value)
+                yield _read_setting((key, name), value, is_free=is_free)
+        else:
+            yield _read_setting((key,), setting, is_free=False)
+
+
+def _read_setting(path: tuple[str, ...], value: object, *, is_free: bool) -> tuple[str, Line]:
+    """Return a setting's dotted name and its line. A free value is shown, but is not compared."""
+    name = ".".join(json.dumps(part) if "." in part else part for part in path)
+    compared = json.dumps([path] if is_free else [path, value])
+    return name, Line(compared, _describe(name, value), _bypasses_registry(path[0], value))
 
 
 def _bypasses_registry(key: str, source: object) -> bool:
@@ -117,9 +127,11 @@ def is_plain_range(value: object) -> bool:
 def list_local_dependencies(manifest: Manifest) -> Iterator[str]:
     """Yield each dependency that npm might install from a directory or a tarball inside the package."""
     for key in _DEPENDENCY_KEYS:
-        if manifest.get(key) and not isinstance(manifest[key], dict):  # npm also reads a list or a string.
-            yield _describe(key, manifest[key])
-        for name, source in _as_object(manifest.get(key)).items():
+        dependencies = manifest.get(key)
+        if dependencies and not isinstance(dependencies, dict):  # npm also reads a list or a string.
+            yield _describe(key, dependencies)
+
+        for name, source in _as_object(dependencies).items():
             if not (is_plain_range(source) or _REMOTE_SOURCE.fullmatch(str(source))):
                 yield _describe(f"{key}.{name}", source)
 
@@ -130,8 +142,11 @@ def find_command_directory(manifest: Manifest) -> str | None:
     The prefix is empty unless the setting is a plain directory name, so that every file counts.
     """
     directory = _as_object(manifest.get("directories")).get("bin")
+    if directory is None:
+        return None
+
     plain = re.fullmatch(r"(?:\./)?([\w-]+)/?", str(directory), re.ASCII)
-    return None if directory is None else f"{plain[1]}/" if plain else ""
+    return f"{plain[1]}/" if plain else ""
 
 
 def _list_publish_settings(manifest: Manifest) -> set[str]:
@@ -162,7 +177,10 @@ def describe_publication(manifest: Manifest) -> tuple[str, ...]:
     them. It refuses a package that has any other setting.
     """
     refused = re.compile(r"publishConfig(?!\.(?:access|provenance): )")
-    settings = [*filter(refused.match, _list_publish_settings(manifest))]
+    settings = [setting for setting in _list_publish_settings(manifest) if refused.match(setting)]
     if "tag" in manifest:
         settings.append(_describe("tag", manifest["tag"]))
-    return str(manifest.get("name", "")), str(manifest.get("version", "")), *sorted(settings)
+
+    name = str(manifest.get("name", ""))
+    version = str(manifest.get("version", ""))
+    return name, version, *sorted(settings)

@@ -14,9 +14,7 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from signer_agent.inspection.installers import exemptions, npm
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
-from signer_agent.inspection.observations import (
-    Detail,
-)
+from signer_agent.inspection.observations import Detail
 
 _FLAGS: Final = re.IGNORECASE | re.DOTALL
 
@@ -133,10 +131,11 @@ def list_tables(inventory: Inventory) -> Iterator[Table]:
     if inventory.format is ArchiveFormat.DEBIAN:
         yield DEBIAN
         return
+
     if inventory.format is ArchiveFormat.ZIP:
         yield JAR
-    if inventory.format is ArchiveFormat.ZIP and any(map(_MARKS_WHEEL.match, inventory.files)):
-        yield WHEEL
+        if any(map(_MARKS_WHEEL.match, inventory.files)):
+            yield WHEEL
     if inventory.format is ArchiveFormat.ARCHIVE and any(map(_MARKS_NPM.fullmatch, inventory.files)):
         yield NPM
     if inventory.format is not ArchiveFormat.FILE and any(map(_MARKS_SOURCE.fullmatch, inventory.files)):
@@ -146,10 +145,12 @@ def list_tables(inventory: Inventory) -> Iterator[Table]:
 def find_controlling_files(inventory: Inventory) -> dict[str, Row]:
     """Return the row that applies to each of an artifact's controlling files."""
     rows = [row for table in list_tables(inventory) for row in table.rows]
-    found = dict[str, Row]()
-    for row in reversed(rows):
-        found |= dict.fromkeys(filter(row.pattern.fullmatch, inventory.files), row)
-    return found
+
+    controlling = dict[str, Row]()
+    for row in reversed(rows):  # The first matching row applies, so it is assigned last.
+        for name in filter(row.pattern.fullmatch, inventory.files):
+            controlling[name] = row
+    return controlling
 
 
 def compile_candidates(format_: ArchiveFormat, *, may_have_top_directory: bool) -> re.Pattern[str]:
@@ -162,5 +163,8 @@ def compile_candidates(format_: ArchiveFormat, *, may_have_top_directory: bool) 
         ArchiveFormat.ZIP: (WHEEL, JAR, SOURCE_DISTRIBUTION),
         ArchiveFormat.ARCHIVE: (NPM, SOURCE_DISTRIBUTION),
     }
-    rows = "|".join(row.pattern.pattern for table in tables.get(format_, ()) for row in table.rows)
-    return re.compile(f"(?:[^/]+/)?(?:{rows})" if may_have_top_directory else rows, _FLAGS)
+
+    pattern = "|".join(row.pattern.pattern for table in tables.get(format_, ()) for row in table.rows)
+    if may_have_top_directory:
+        pattern = f"(?:[^/]+/)?(?:{pattern})"
+    return re.compile(pattern, _FLAGS)
