@@ -37,7 +37,9 @@ def run_worker(
         QuorumsealError: With the code ``service.failed``, if the worker fails, times out, or writes more than
             ``max_bytes``.
     """
-    environment = {name: os.environ[name] for name in (*_RUNTIME_VARIABLES, *variables) if name in os.environ}
+    inherited = (*_RUNTIME_VARIABLES, *variables)
+    environment = {name: os.environ[name] for name in inherited if name in os.environ}
+
     try:
         if sys.platform == "win32":
             from quorumseal.platforms.windows_job import run_in_job
@@ -50,6 +52,7 @@ def run_worker(
                 max_bytes=max_bytes,
                 until=time.monotonic() + max_seconds,
             )
+
         with TemporaryFile() as output:
             subprocess.run(  # noqa: S603 - the module name is a constant
                 # Without -P, Python would import from the current directory, which may contain downloads.
@@ -65,5 +68,6 @@ def run_worker(
             response = output.read(max_bytes + 1)
     except (OSError, subprocess.SubprocessError):
         raise QuorumsealError("service.failed") from None
+
     require(len(response) <= max_bytes, "service.failed")
     return response

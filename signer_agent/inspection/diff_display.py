@@ -51,4 +51,5 @@ def show_in_pager(text: str, stream: TextIO) -> None:
                 check=True,
             )
             return
+
     stream.write(text)

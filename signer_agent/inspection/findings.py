@@ -37,25 +37,38 @@ def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
 def _merge(same_code: list[Finding]) -> Finding:
     """Give each finding an equal share of the details, so that a long one cannot push out the others."""
     worst = same_code[0]
-    groups = [*dict.fromkeys(finding.details for finding in same_code if finding.message == worst.message)]
+    same_message = [finding for finding in same_code if finding.message == worst.message]
+    groups = list(dict.fromkeys(finding.details for finding in same_message))
     total = sum(map(len, groups))
+
     limit = worst.max_details
     if worst.code in FILE_LISTS:  # ``arrange_findings`` has to notice if such a list does not fit.
         limit = total
-    share = limit if total <= limit else max(limit // len(groups), 1)
-    details = [detail for group in groups for detail in group[:share]][:limit]
+    if total > limit:
+        share = max(limit // len(groups), 1)
+        groups = [group[:share] for group in groups]
+    details = [detail for group in groups for detail in group][:limit]
+
     # Findings with another message get only the room that is left.
-    others = [
-        f"{detail}: {finding.message}" if detail else finding.message
-        for finding in dict.fromkeys(same_code)
-        if finding.message != worst.message
-        for detail in finding.details or ("",)
-    ]
+    others = list[str]()
+    for finding in dict.fromkeys(same_code):
+        if finding.message != worst.message:
+            others += _as_details(finding)
     total += len(others)
     details += others[: limit - len(details)]
-    counts = f" ({len(details)} of {total:,} shown)" if len(details) < total else ""
-    message = worst.message[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.message
+
+    message = worst.message
+    if len(details) < total:
+        message = message[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS]
+        message += f" ({len(details)} of {total:,} shown)"
     return replace(worst, message=_clean(message), details=tuple(map(_clean, details)))
+
+
+def _as_details(finding: Finding) -> list[str]:
+    """Return the lines that represent a finding among the details of another one."""
+    if not finding.details:
+        return [finding.message]
+    return [f"{detail}: {finding.message}" if detail else finding.message for detail in finding.details]
 
 
 def _clean(text: str) -> str:
@@ -96,6 +109,7 @@ def read_answer(answer: bytes) -> tuple[list[Finding], list[str]]:
         names = [str(name) for name in listed]
     except Exception as error:
         raise ValueError("the output of the sandboxed process is malformed") from error
+
     if any(finding.severity in (Severity.PROVED, Severity.WAITING) for finding in findings):
         raise ValueError("the output of the sandboxed process claims that a finding is verified")
     return findings, names

@@ -93,13 +93,15 @@ def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
     """Return one description for each query. A failure is reported in the description instead of raised."""
     request = write_file(ImageQueries(images=tuple(queries)))
     seconds = 2 * MAX_DESCRIPTION_SECONDS
+
     with suppress(QuorumsealError):
         response = run_worker(
             _WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds, variables=_REGISTRY_VARIABLES
         )
-        found = read_file(response, ImageDescriptions).images
-        if len(found) == len(queries):
-            return found
+        descriptions = read_file(response, ImageDescriptions).images
+        if len(descriptions) == len(queries):
+            return descriptions
+
     reason = "The process that looks up images failed or timed out"
     next_step = "Try again. If the problem persists, reinstall Quorumseal."
     failure = ImageLookupFailure(code="service.failed", reason=reason, next_step=next_step)

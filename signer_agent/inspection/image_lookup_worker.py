@@ -41,16 +41,21 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
     also include the registry.
     """
     end = time.monotonic() + MAX_DESCRIPTION_SECONDS
-    paths = Counter[str]()
-    for image_query in queries:
+
+    path_counts = Counter[str]()
+    for query in queries:
         with suppress(ImageError):
-            paths[read_reference(image_query.address).repository] += 1
+            path_counts[read_reference(query.address).repository] += 1
+
     for query in queries:
         try:
             reference = read_reference(query.address)
-            name = reference.full_path if paths[reference.repository] > 1 else reference.repository
-            seconds = min(max(end - time.monotonic(), 0), _MAX_SECONDS_PER_IMAGE)
-            yield _describe(query, reference, query.name or name, seconds)
+            is_path_shared = path_counts[reference.repository] > 1
+            default_name = reference.full_path if is_path_shared else reference.repository
+
+            seconds_left = max(end - time.monotonic(), 0)
+            seconds = min(seconds_left, _MAX_SECONDS_PER_IMAGE)
+            yield _describe(query, reference, query.name or default_name, seconds)
         except ImageError as error:
             failure = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
             yield ImageDescription(failure=failure)
@@ -59,34 +64,43 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
 def _describe(query: ImageQuery, reference: ImageReference, name: str, seconds: float) -> ImageDescription:
     allowlist = None if query.registries is None else Allowlist(prefixes=query.registries)
     repository = Repository(reference, allowlist=allowlist, seconds=seconds)
-    earlier = None
     image = inspect_image(repository, reference.tag_or_digest)
+
     artifacts = requested_image(reference, image, name).subjects
     try:
         for subject in artifacts:
             check_artifact_name(subject.name).encode()
     except (FormatError, UnicodeError):
         raise ImageError("image.malformed", "the image has a platform with an invalid name") from None
+
+    earlier = None
     if query.before and query.before != image.digest:
         with suppress(ImageError):  # If the old image was deleted, the new image is described in full.
             earlier = inspect_image(repository, query.before)
-    return ImageDescription(artifacts=artifacts, findings=arrange_findings(_findings(name, image, earlier)))
+
+    findings = arrange_findings(_findings(name, image, earlier))
+    return ImageDescription(artifacts=artifacts, findings=findings)
 
 
 def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Finding]:
     for heading, lines in describe_image(image, earlier):
-        if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
-            lines[-more:] = [f"and {more} more"]
-        for start in range(0, len(lines) or 1, MAX_DETAILS):
-            summary = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
+        if len(lines) > _MAX_LINES_PER_PLATFORM:
+            shown = _MAX_LINES_PER_PLATFORM - 1
+            lines[shown:] = [f"and {len(lines) - shown} more"]
+
+        yield fact("image", f"{name}, {heading}", tuple(lines[:MAX_DETAILS]))
+
+        short_heading = heading.partition(":")[0]
+        for start in range(MAX_DETAILS, len(lines), MAX_DETAILS):
             details = tuple(lines[start : start + MAX_DETAILS])
-            yield fact("image", summary, details)
+            yield fact("image", f"{name}, {short_heading}, continued", details)
 
 
 def main() -> None:
     """Read image queries from standard input, and write their descriptions to standard output."""
     queries = read_file(sys.stdin.buffer.read(), ImageQueries)
-    sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(queries.images)))))
+    descriptions = ImageDescriptions(images=tuple(describe_all(queries.images)))
+    sys.stdout.buffer.write(write_file(descriptions))
 
 
 if __name__ == "__main__":

@@ -34,6 +34,7 @@ def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
     started = time.monotonic()
     evaluation = InspectionResult()
     findings = list[Finding]()
+
     try:
         findings += list_sandbox_findings()
         evaluation = evaluate_evidence(inputs, until=started + seconds / 2)
@@ -41,6 +42,7 @@ def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
         findings.extend(compare_release(inputs, until=started + seconds))
     except Exception as error:  # A malicious release may cause errors that we did not anticipate.
         findings.append(critical("not-compared", "Inspection failed with an error", [type(error).__name__]))
+
     arranged = arrange_findings(merge_findings(findings))
     failed = INSPECTED_CHECKS - evaluation.checks
     return InspectionResult(findings=arranged, checks=evaluation.checks, failed=failed)
@@ -51,8 +53,11 @@ def main() -> None:
     # The collector would repeatedly scan objects that have no reference cycles. Disabling it saves about 30%
     # of the CPU time for a large report.
     gc.disable()
+
     inputs = InspectionInput.read(FieldReader(json.load(sys.stdin.buffer)))
-    sys.stdout.buffer.write(canonical_json(examine(inputs).to_json()))
+    result = examine(inputs)
+
+    sys.stdout.buffer.write(canonical_json(result.to_json()))
     sys.stdout.buffer.flush()
     os._exit(0)  # Skipping the interpreter's cleanup saves 13% of the CPU time of a small inspection.
 

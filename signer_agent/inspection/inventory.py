@@ -50,7 +50,9 @@ class Versions(Frozen, kw_only=False):
         """Return the name that a file had in the previous release, if only the version in it has changed."""
         old = self.old.removeprefix("v")
         new = self.new.removeprefix("v")
-        return name.replace(new, old) if old[:1].isdigit() and new[:1].isdigit() else name
+        if old[:1].isdigit() and new[:1].isdigit():
+            return name.replace(new, old)
+        return name
 
 
 class ContainedFile(Frozen):
@@ -82,11 +84,11 @@ class ContainedFile(Frozen):
 
     def has_contents_of(self, other: "ContainedFile") -> bool:
         """Return whether both files have the same bytes or the same link target."""
-        return (self.digest, self.link) == (other.digest, other.link)
+        return self.digest == other.digest and self.link == other.link
 
     def is_installed_like(self, other: "ContainedFile") -> bool:
         """Return whether both files have the same contents, mode, and privileges."""
-        return self.has_contents_of(other) and (self.mode, self.is_set_uid) == (other.mode, other.is_set_uid)
+        return self.has_contents_of(other) and self.mode == other.mode and self.is_set_uid == other.is_set_uid
 
 
 class Inventory(Frozen):
@@ -122,5 +124,7 @@ def has_contents(directory: str, sorted_names: Sequence[str]) -> bool:
     """Return whether any of the names is inside a directory."""
     if directory in ("", ".", ".."):
         return bool(sorted_names)
-    index = bisect_right(sorted_names, f"{directory}/")
-    return index < len(sorted_names) and sorted_names[index].startswith(f"{directory}/")
+
+    prefix = f"{directory}/"
+    index = bisect_right(sorted_names, prefix)
+    return index < len(sorted_names) and sorted_names[index].startswith(prefix)

@@ -54,12 +54,15 @@ def run_sandboxed(
 def list_sandbox_findings() -> list[Finding]:
     """Return a finding if untrusted files are read with less protection than is normal for this system."""
     if sys.platform != "win32" and not SANDBOX_NOTICE and not can_set_up_sandbox():
-        if not find_allowed_calls()[1]:
+        _, allowed_calls = find_allowed_calls()
+        if not allowed_calls:
             message = "Files were read without a seccomp sandbox, which requires Linux on x86-64 or arm64"
             return [unchecked("no-sandbox", message)]
+
         message = (
             "The sandbox could not be set up, so files were read without it. "
             "Allow seccomp filters, or review the release on another computer"
         )
         return [warning("no-sandbox", message)]
+
     return []
