@@ -41,10 +41,10 @@ class AttachmentCache:
     def find(self, digests: Collection[str]) -> dict[str, Attachment]:
         """Return the requested attachments that are in the cache, keyed by digest."""
         query = "SELECT data FROM attachments WHERE digest = ?"
-        stored = (
-            Attachment(data=data) for digest in digests for (data,) in self._database.run(query, digest)
-        )
-        return {digest: attachment for attachment in stored if (digest := attachment.digest) in digests}
+        stored = []
+        for digest in digests:
+            stored += [Attachment(data=data) for (data,) in self._database.run(query, digest)]
+        return select_attachments(stored, digests)
 
     def store(self, attachments: Iterable[Attachment]) -> None:
         query = "INSERT OR REPLACE INTO attachments VALUES (?, ?)"
@@ -59,20 +59,43 @@ class AttachmentCache:
         """
         if self._seconds_left <= 0:
             return {}
-        wanted = sorted(digests)
-        found = dict[str, Attachment]()
-        size = 0
+
         started_at = time.monotonic()
-        with suppress(QuorumsealError):
-            while wanted and size < MAX_FETCHED_BYTES and time.monotonic() < started_at + MAX_FETCH_SECONDS:
-                batch, wanted = wanted[:_DIGESTS_PER_RPC], wanted[_DIGESTS_PER_RPC:]
-                sent = transport.get_attachments(batch).values()
-                found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
-                size += sum(len(attachment.data) for attachment in sent)
-        if found:
+        downloaded = _download(transport, digests, deadline=started_at + MAX_FETCH_SECONDS)
+        if downloaded:
             with suppress(QuorumsealError), self._database.writing():
-                self.store(found.values())
-        useful_bytes = sum(len(attachment.data) for attachment in found.values())
+                self.store(downloaded.values())
+
+        useful_bytes = sum(len(attachment.data) for attachment in downloaded.values())
         expected_seconds = _EXPECTED_RPC_SECONDS + useful_bytes / MIN_BYTES_PER_SECOND
-        self._seconds_left -= max(0, time.monotonic() - started_at - expected_seconds)
-        return found
+        elapsed_seconds = time.monotonic() - started_at
+        self._seconds_left -= max(0, elapsed_seconds - expected_seconds)
+        return downloaded
+
+
+def _download(transport: Transport, digests: Collection[str], *, deadline: float) -> dict[str, Attachment]:
+    """Download attachments in batches, and stop at the size limit, the deadline, or the first error."""
+    wanted = sorted(digests)
+    downloaded: dict[str, Attachment] = {}
+    received_bytes = 0
+
+    with suppress(QuorumsealError):
+        for start in range(0, len(wanted), _DIGESTS_PER_RPC):
+            if received_bytes >= MAX_FETCHED_BYTES or time.monotonic() >= deadline:
+                break
+
+            batch = wanted[start : start + _DIGESTS_PER_RPC]
+            received = transport.get_attachments(batch).values()
+            downloaded |= select_attachments(received, batch)
+            received_bytes += sum(len(attachment.data) for attachment in received)
+    return downloaded
+
+
+def select_attachments(attachments: Iterable[Attachment], digests: Collection[str]) -> dict[str, Attachment]:
+    """Return the attachments whose content has one of these digests, keyed by digest."""
+    selected = {}
+    for attachment in attachments:
+        digest = attachment.digest
+        if digest in digests:
+            selected[digest] = attachment
+    return selected

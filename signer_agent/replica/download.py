@@ -47,10 +47,12 @@ class LogDownload:
         self._replica = replica
         self._transport = transport
         self._time_budget = time_budget
+
         self._base = replica.state.size if replica.state else 0
         self._count, self._size = replica.measure_draft()
         self._wait_seconds = 0 if self._count else wait_seconds
         self._started_at = time.monotonic() + self._wait_seconds - self._size / MIN_BYTES_PER_SECOND
+
         self._show_progress = progress_meter("Checking the log")
         self._is_announced = False
 
@@ -63,6 +65,7 @@ class LogDownload:
                 self.check_time_budget()
             raise
         self._wait_seconds = 0
+
         # A single page is exempt, so that an agent whose disk is almost full can still reject a release.
         if self._count or not page.is_last:
             self._report_progress(page)
@@ -77,15 +80,19 @@ class LogDownload:
     def check_time_budget(self) -> None:
         """Raise an error if the command has used up its time for the coordinator."""
         if self._time_budget.seconds_left <= 0:
-            saved = self._replica.database.run("SELECT size FROM draft")
-            raise timeout_error(self._replica.database.home, saved[0][0] if saved else None)
+            rows = self._replica.database.run("SELECT size FROM draft")
+            saved_entries = rows[0][0] if rows else None
+            raise timeout_error(self._replica.database.home, saved_entries)
 
     def _check_limits(self) -> None:
         self.check_time_budget()
-        if time.monotonic() - self._started_at > MAX_SLOW_SECONDS + self._size / MIN_BYTES_PER_SECOND:
+        allowed_seconds = MAX_SLOW_SECONDS + self._size / MIN_BYTES_PER_SECOND
+        if time.monotonic() - self._started_at > allowed_seconds:
             next_step = "Try again on a faster connection. If the problem persists, notify the operator."
             raise UserFacingError("coordinator.unreachable", "The log download is too slow", next_step)
+
         self._check_disk_space(self._size)  # Discarding the draft can temporarily take this much space.
+
         logs = len(self._replica.database.run("SELECT 1 FROM logs WHERE first >= ?", self._base))
         is_too_large = (
             self._size > MAX_DOWNLOAD_BYTES or self._count > MAX_DOWNLOAD_ENTRIES or logs > MAX_LOGS
@@ -105,12 +112,16 @@ class LogDownload:
         query = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
         ((stored,),) = self._replica.database.run(query)
         remaining = int((page.history_bytes or 0) * _DISK_BYTES_PER_BYTE) - stored
+
         if remaining > _MAX_SILENT_BYTES and not self._is_announced:
-            self._is_announced, needed = True, 2 * remaining + self._size
+            self._is_announced = True
+            needed = 2 * remaining + self._size
             Screen(sys.stderr).say(
                 Severity.FACT,
                 f"Downloading the log needs {needed / 1e6:,.0f} MB of free disk space, and keeps about "
                 f"{remaining / 1e6:,.0f} MB. If you interrupt it, run the command again to continue.",
             )
             self._check_disk_space(needed)
-        self._show_progress(stored, stored + max(remaining, sum(map(len, page.entries))))
+
+        page_bytes = sum(map(len, page.entries))
+        self._show_progress(stored, stored + max(remaining, page_bytes))

@@ -36,6 +36,7 @@ def timeout_error(home: AgentHome, saved_entries: int | None) -> UserFacingError
     reason = "Reading the log timed out, because there are many new entries or the coordinator is slow"
     if saved_entries is not None:
         reason += f". Progress is saved up to entry {saved_entries:,}"
+
     command = home.command("agent run --once" if home.read_trust() else "join")
     next_step = "Run the command again to continue. To catch up without this time limit:"
     return UserFacingError("coordinator.unreachable", reason, next_step, command=command)
@@ -94,6 +95,7 @@ def rule_violation_error(error: QuorumsealError, home: AgentHome) -> UserFacingE
         return UserFacingError(error.code, "The log contains an unknown type of entry", "Upgrade Quorumseal.")
     if error.code == "log.missing":
         return explain(error, home.option)
+
     reason = f"The coordinator's log violates a rule ({error.code}), so no new entries were stored"
     next_step = "Notify the operator and your auditor. To export your copy of the log for them:"
     command = home.command(_EXPORT_LOG)

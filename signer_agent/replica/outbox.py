@@ -80,6 +80,7 @@ class Outbox:
             envelope=canonical_json(envelope.to_json()),
             attachments=tuple(attachment.data for attachment in attachments),
         )
+
         remember_statement(self._database.home, item.statement, self._replica, about=about, saved=saved)
         if isinstance(item.statement, Request):
             remember_request(self._database.home, envelope.payload)
@@ -100,21 +101,24 @@ class Outbox:
 
     def unlogged(self) -> list[OutboxItem]:
         """Return the statements that are not in the log, oldest first, and remove all logged ones."""
-        found = []
+        unlogged = []
         for (data,) in self._database.run("SELECT envelope FROM journal ORDER BY rowid"):
-            try:
-                envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
-                statement = read_statement(envelope.payload)
-            except QuorumsealError:
-                raise corrupted_replica_error(self._database.home) from None
-            item = OutboxItem(envelope=envelope, statement=statement)
-            if is_logged(envelope, self._replica) or self._is_given_up(statement):
+            item = self._read_item(data)
+            if is_logged(item.envelope, self._replica) or self._is_given_up(item.statement):
                 self._forget(item)
-                if isinstance(statement, Request):
-                    forget_logged_request(self._database.home, statement)
+                if isinstance(item.statement, Request):
+                    forget_logged_request(self._database.home, item.statement)
             else:
-                found.append(item)
-        return found
+                unlogged.append(item)
+        return unlogged
+
+    def _read_item(self, data: bytes) -> OutboxItem:
+        try:
+            envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
+            statement = read_statement(envelope.payload)
+        except QuorumsealError:
+            raise corrupted_replica_error(self._database.home) from None
+        return OutboxItem(envelope=envelope, statement=statement)
 
     def send(self, item: OutboxItem, transport: Transport) -> None:
         """Submit a statement. A permanent error discards the statement, except for an objection or receipt.
@@ -180,6 +184,9 @@ class Outbox:
         live = live_releases(product, version, state, self._replica, at=at)
         ceremonies = ceremonies_in_any_case(self._replica, product, version)
         opposed = [ceremony for ceremony in ceremonies if stop.opposes(ceremony.request)]
+        if not opposed:
+            return None
+
         for ceremony in opposed:
             is_approved_stop = ceremony.is_committed and not ceremony.request.action.releases
             if is_approved_stop or ceremony.request in live:
@@ -187,14 +194,16 @@ class Outbox:
 
         if any(ceremony.ending is None for ceremony in opposed):
             return "a request for it is open"
-        if opposed and ceremonies[-1].is_interrupted and at < ceremonies[-1].deadline:
+
+        newest = ceremonies[-1]
+        if newest.is_interrupted and at < newest.deadline:
             return "the request can be repeated"
         return None
 
     def _is_given_up(self, statement: Statement) -> bool:
-        return (
-            isinstance(statement, Objection) and not stop_file(self._database.home, statement.digest).exists()
-        )
+        if not isinstance(statement, Objection):
+            return False
+        return not stop_file(self._database.home, statement.digest).exists()
 
     def describe(self, item: OutboxItem) -> str:
         """Return a short description of a statement, such as ``approval of widget 1.0``."""
@@ -202,19 +211,20 @@ class Outbox:
 
     def _could_be_logged(self, item: OutboxItem, state: LogState, at: datetime) -> bool:
         statement = item.statement
-        signed = state.policy.signers_of(item.envelope)
+        signers = state.policy.signers_of(item.envelope)
+
         # Do not apply the time limit or the admission rules to a rejection. Otherwise, the coordinator could
         # get rid of the rejection by delaying it or by making it inadmissible.
         if isinstance(statement, Rejection):
             return statement.request in state.open_ceremonies
 
         is_outdated = at - statement.signed_at > MAX_OPEN_TIME and not isinstance(statement, Veto)
-        if not signed or is_outdated:
+        if not signers or is_outdated:
             return False
+
+        logged_at = max(at, state.witness_state.at)
         try:
-            check_admissible(
-                statement, signed[0].key, state, self._replica, at=max(at, state.witness_state.at)
-            )
+            check_admissible(statement, signers[0].key, state, self._replica, at=logged_at)
         except QuorumsealError:
             return False
         return True
@@ -233,8 +243,11 @@ def describe_statement(statement: Statement, history: Replica) -> str:
         return f"{kind} for {statement.product} {statement.version}"
     if isinstance(statement, Veto):
         return f"{kind} of {statement.product} {statement.version}"
-    state = history.find_ceremony(statement.request) if isinstance(statement, Decision) else None
-    return f"{kind} of {state.request.product} {state.request.version}" if state else kind
+    if isinstance(statement, Decision):
+        ceremony = history.find_ceremony(statement.request)
+        if ceremony is not None:
+            return f"{kind} of {ceremony.request.product} {ceremony.request.version}"
+    return kind
 
 
 def _is_urgent(statement: Statement, state: LogState) -> bool:

@@ -115,21 +115,14 @@ def remember_statement(
 ) -> None:
     """Record a statement if it is an objection, or if it requests or approves a hold or revocation."""
     subject = about or _find_subject(statement, history)
-    if isinstance(statement, Veto):
-        kind = StopKind.VETO
-    elif isinstance(statement, Rejection):
-        kind = StopKind.CANCELLATION if is_cancellation(statement) else StopKind.REJECTION
-    elif subject is not None and subject.action.releases:
-        return
-    elif isinstance(statement, Request | Approval):
-        # If the request is unknown, the coordinator may be hiding that this approves a revocation.
-        kind = StopKind.REQUEST
-    else:
+    kind = _stop_kind(statement, subject)
+    if kind is None:
         return
 
     stop = OwnStop(kind=kind, signer=statement.signer, at=statement.signed_at)
     if subject is not None:
         stop = replace(stop, release=release_name(subject), action=subject.action)
+
     digest = statement.request if isinstance(statement, Approval) else statement.digest
     if isinstance(statement, Objection):
         # A statement that is sent again comes without its attachments, so the first record is the best.
@@ -137,12 +130,28 @@ def remember_statement(
     remember_stop(home, digest, stop)
 
 
+def _stop_kind(statement: Statement, subject: Request | Veto | None) -> StopKind | None:
+    """Return which kind of stop a statement is, or None if it stops nothing."""
+    if isinstance(statement, Veto):
+        return StopKind.VETO
+    if isinstance(statement, Rejection):
+        return StopKind.CANCELLATION if is_cancellation(statement) else StopKind.REJECTION
+
+    if subject is not None and subject.action.releases:
+        return None
+    if isinstance(statement, Request | Approval):
+        # If the request is unknown, the coordinator may be hiding that this approves a revocation.
+        return StopKind.REQUEST
+    return None
+
+
 def _find_subject(statement: Statement, history: Replica) -> Request | Veto | None:
     """Return the statement that names the release, which for a decision is its request."""
     if isinstance(statement, Request | Veto):
         return statement
-    if isinstance(statement, Decision) and (ceremony := history.find_ceremony(statement.request)):
-        return ceremony.request
+    if isinstance(statement, Decision):
+        ceremony = history.find_ceremony(statement.request)
+        return ceremony.request if ceremony else None
     return None
 
 
@@ -155,9 +164,8 @@ def find_own_stop(home: AgentHome, digest: str) -> OwnStop | None:
     except (OSError, ValueError, msgspec.DecodeError):
         reason = "Your agent cannot read its record of one of your vetoes or other stops"
         next_step = "Ask your colleagues whether all of your stops took effect. If so, run:"
-        raise UserFacingError(
-            "home.damaged", reason, next_step, command=forget_command(home, digest)
-        ) from None
+        command = forget_command(home, digest)
+        raise UserFacingError("home.damaged", reason, next_step, command=command) from None
 
 
 def list_own_stops(home: AgentHome, history: LogHistory) -> dict[str, OwnStop]:
@@ -181,10 +189,15 @@ def read_stops(home: AgentHome) -> Iterator[tuple[str, OwnStop]]:
 
 def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
     """Return the entry with which a remembered stop took effect, or None if it has not."""
-    for stop in (*history.find(index_keys.policy(digest)), *history.find(index_keys.statement(digest))):
-        if stop.entry.ceremony != digest:
+    policies = history.find(index_keys.policy(digest))
+    statements = history.find(index_keys.statement(digest))
+    for stop in (*policies, *statements):
+        is_request = stop.entry.ceremony == digest
+        if not is_request:
             return stop
-        if (ceremony := load_ceremony(history, digest)).is_committed:  # A request alone stops nothing.
+
+        ceremony = load_ceremony(history, digest)
+        if ceremony.is_committed:  # A request alone stops nothing.
             return ceremony.chain[-1]
         if covering := find_covering_stop(ceremony, history):
             return covering.chain[-1]

@@ -32,10 +32,14 @@ def read_signing_report(status: ReleaseKeyStatus, policy: Policy, release: str) 
     keys = threshold_keys_of(policy)
     waiting = {}
     for subject, holders in status.waiting.items():
-        key = keys.get(subject.partition("@")[0])
+        product, _, _ = subject.partition("@")
+        key = keys.get(product)
+        if key is None or release not in ("", subject):
+            continue
+
         names = {holder.name for holder in holders}
-        are_holders = key is not None and names <= key.holders and len(names) == len(holders)
-        if are_holders and release in ("", subject):
+        are_distinct = len(names) == len(holders)
+        if are_distinct and names <= key.holders:
             waiting[subject] = tuple(holders)
 
     unsigned = (name for name in status.unsigned if release in ("", name) and has_release_key(policy, name))

@@ -73,10 +73,13 @@ class PinnedOrganization(Frozen):
 
 def read_cosigned(home: AgentHome) -> Checkpoint | None:
     """Return the last checkpoint that the agent cosigned, or None if it has no record of one."""
-    if not os.path.lexists(file := str(home.cosigned_file)):
+    file = str(home.cosigned_file)
+    if not os.path.lexists(file):
         return None
+
     try:
-        origin, size, root, *_ = split_note(read_bytes(file, MAX_NOTE_BYTES))[0].split("\n")
+        text, _ = split_note(read_bytes(file, MAX_NOTE_BYTES))
+        origin, size, root, *_ = text.split("\n")
         return Checkpoint(origin, int(size), decode_base64(root))
     except (FormatError, ProofError, ValueError):
         reason = f"{shell_quote(file)} is corrupted, so this agent cannot check the log"
@@ -86,11 +89,14 @@ def read_cosigned(home: AgentHome) -> Checkpoint | None:
 
 def has_checkpoint(replica: Replica, cosigned: Checkpoint | None) -> bool:
     """Return whether one of the replica's logs, finished or not, contains the checkpoint, if there is one."""
-    return cosigned is None or any(
-        replica.tree_at(log, cosigned.size).root() == cosigned.root
-        for log in replica.logs()
-        if log.origin == cosigned.origin and cosigned.size <= log.size
-    )
+    if cosigned is None:
+        return True
+
+    for log in replica.logs():
+        could_contain = log.origin == cosigned.origin and cosigned.size <= log.size
+        if could_contain and replica.tree_at(log, cosigned.size).root() == cosigned.root:
+            return True
+    return False
 
 
 def check_contains(replica: Replica, cosigned: Checkpoint | None) -> None:
@@ -121,6 +127,7 @@ def read_log(
     """
     download = LogDownload(replica, transport, wait_seconds, time_budget)
     skipped_pages: list[LogPage] = []
+
     try:
         with time_budget.running(), closing(download):
             try:
@@ -136,6 +143,7 @@ def read_log(
         if replica.has_split_view:  # The coordinator must not hide the proof behind another error.
             raise errors.split_view_error(replica.database.home, error) from error
         raise
+
     _check_expected(replica, pinned)
     if replica.has_split_view:
         raise errors.split_view_error(replica.database.home)
@@ -152,11 +160,16 @@ def _follow_log(
     """
     with replica.database.reading():
         draft = replica.open_draft() if replica.has_draft else replica
+
     has_stored = False
     while True:
+        # 1. Fetch the next page, without holding a lock.
         origin, size = end_of(draft.state)
         # After a split view, skip the rest of the current log. Reading past its end returns the next log.
-        page = download.fetch(origin, _BEYOND_ANY_END if draft.has_split_view else size)
+        start = _BEYOND_ANY_END if draft.has_split_view else size
+        page = download.fetch(origin, start)
+
+        # 2. If the page does not extend the replica, compare the two logs.
         if draft is replica and not _is_continued_by(draft, page):
             if page.origin != origin:
                 return origin is not None
@@ -166,13 +179,18 @@ def _follow_log(
             page = download.fetch(origin, page.end)
             if not _is_continued_by(draft, page):
                 raise errors.unverifiable_response_error(_NOT_CONSECUTIVE)
+
+        # 3. Take the lock, and store the page if it still continues what is in the database.
         with replica.write_transaction():
             # Most updates have a single page, which can skip the cost of loading a second state.
-            draft = replica if page.is_last and not replica.has_draft else replica.open_draft()
+            is_only_page = page.is_last and not replica.has_draft
+            draft = replica if is_only_page else replica.open_draft()
+
             if end_of(draft.state) != (origin, size):  # Another process was faster.
                 if page.checkpoint:
                     skipped_pages.append(page)
-                draft = draft if replica.has_draft else replica
+                if not replica.has_draft:
+                    draft = replica
             elif _is_continued_by(draft, page):
                 _store_page(draft, download, page, pinned)
                 if page.is_last:
@@ -194,6 +212,7 @@ def _is_continued_by(draft: Replica, page: LogPage) -> bool:
         fits = page.start == size and page.frontier in ((), draft.state.witness_state.tree.nodes)
         has_news = bool(page.entries) or (page.is_last and draft.has_draft)
         return fits and has_news and not draft.has_split_view
+
     query = "SELECT 1 FROM checkpoints WHERE origin = ? AND size = ?"
     is_covered = origin is None or bool(draft.database.run(query, origin, size))
     is_new = page.start == 0 and find_first_position(draft, page.origin) is None
@@ -208,11 +227,16 @@ def _store_page(draft: Replica, download: LogDownload, page: LogPage, pinned: Pi
         download.check_time_budget()  # An attacker can send entries that are small but slow to verify.
         state = _apply_entry(draft, state, page.origin, data, at)
     assert state is not None  # noqa: S101 - an empty page never starts a log
+
     if page.is_last:
-        draft.save_state(state, _open_own_checkpoint(page.checkpoint, state))
+        checkpoint = _open_own_checkpoint(page.checkpoint, state)
+        draft.save_state(state, checkpoint)
         _check_expected(draft, pinned)
+    elif page.checkpoint:
+        checkpoint = _open_own_checkpoint(page.checkpoint, state)
+        draft.save_draft(state, checkpoint)
     else:
-        draft.save_draft(state, _open_own_checkpoint(page.checkpoint, state) if page.checkpoint else None)
+        draft.save_draft(state, None)
 
 
 def _check_expected(replica: Replica, pinned: PinnedOrganization) -> None:
@@ -227,15 +251,17 @@ def _compare_log(replica: Replica, download: LogDownload, first: LogPage) -> Log
     If that page's checkpoint contradicts the replica, this function saves the proof of the split view.
     """
     page = first
-    leaves = [*map(leaf_hash, first.entries)]
+    leaves = [leaf_hash(entry) for entry in first.entries]
     while not page.checkpoint:
         is_stuck = page.is_last or not page.entries or page.end != first.start + len(leaves)
         if is_stuck or len(leaves) > MAX_SPLIT_VIEW_LEAVES:
             raise errors.unverifiable_response_error("sent its log without a checkpoint")
         page = download.fetch(first.origin, page.end)
         leaves += map(leaf_hash, page.entries)
+
     if replica.state is None or replica.has_split_view:
         return page
+
     try:
         _compare_checkpoint(replica, page, first.frontier, leaves)
     except (ProofError, ValueError):
@@ -278,8 +304,10 @@ def _compare_checkpoint(
         larger = page.checkpoint
     else:
         past = replica.tree_at(log, page.end)
-        if split_note(page.checkpoint)[0] == Checkpoint(log.origin, page.end, past.root()).text:
+        text, _ = split_note(page.checkpoint)
+        if text == Checkpoint(log.origin, page.end, past.root()).text:
             return
+
         smaller = page.checkpoint
         larger = log.checkpoint
         frontier = past.nodes
@@ -328,6 +356,7 @@ def _apply_entry(
         if is_new_log and error.code in ("log.seal", "log.outcomes", "log.policy"):
             raise errors.seal_error(replica.database.home) from None
         raise errors.rule_violation_error(error, replica.database.home) from None
+
     if state.policy.log.origin != origin:
         raise errors.unverifiable_response_error(_NOT_COVERED)
     return state
@@ -341,12 +370,13 @@ def _open_own_checkpoint(note: bytes, state: LogState) -> bytes:
         if open_checkpoint(note, origin, [key]) != state.checkpoint:
             raise errors.unverifiable_response_error(_NOT_COVERED)
     except ProofError:
-        raise errors.unverifiable_response_error(
-            "sent a checkpoint that is not signed with the log's key"
-        ) from None
+        problem = "sent a checkpoint that is not signed with the log's key"
+        raise errors.unverifiable_response_error(problem) from None
+
     text, lines = split_note(note)
-    own = next(blob for name, blob in lines if name == origin and blob.startswith(note_key_id(origin, key)))
-    return f"{text}\n{signature_line(origin, own)}".encode()
+    key_id = note_key_id(origin, key)
+    log_signature = next(blob for name, blob in lines if name == origin and blob.startswith(key_id))
+    return f"{text}\n{signature_line(origin, log_signature)}".encode()
 
 
 def log_key_of(state: LogState) -> PublicKey:
