@@ -38,8 +38,10 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
     known = agent.state
     request = ceremony.request.digest if ceremony else None
     published = _wait_for_signatures(agent, request)
+
     # The status file can be newer than the local log. Sync again to check that it is from the same log.
     since = agent.sync()
+
     try:
         status = open_status(published.status, agent.require_trust())
         check_status(status, known, since, agent.history)
@@ -51,9 +53,8 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
     except QuorumsealError as error:
         reason = f"Nothing was written, because the coordinator's response failed verification ({error.code})"
         code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.response"
-        raise UserFacingError(
-            code, reason, "Try again. If the error persists, notify the operator."
-        ) from None
+        next_step = "Try again. If the error persists, notify the operator."
+        raise UserFacingError(code, reason, next_step) from None
     return published, status
 
 
@@ -63,9 +64,10 @@ def try_save_status_file(agent: Agent) -> str | None:
     Errors are ignored, because the statement that the command signed takes effect without this download.
     """
     with suppress(QuorumsealError):
-        policy, path = agent.state.policy.digest, str(agent.home.directory / STATUS_NAME)
+        active_digest = agent.state.policy.digest
         published, status = fetch_published(agent, None)
-        if status.policy.digest == policy:
+        if status.policy.digest == active_digest:
+            path = str(agent.home.directory / STATUS_NAME)
             replace_file(path, published.status)
             return path
     return None
@@ -91,16 +93,19 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
         history: The agent's copy of the log.
     """
     head = status.heads[-1]
-    is_own = bool(history.find(index_keys.head(head))) or head in since.inherited.places
-    require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
+    is_from_this_log = bool(history.find(index_keys.head(head))) or head in since.inherited.places
+    require(is_from_this_log, "log.fork")
+    require(status.policy.digest in since.policy.lineage, "log.fork")
+
     if witnessed := find_witnessed_status(known, history):
-        is_as_new = witnessed.entry.policy in status.policy.lineage
-        require(is_as_new and any(map(witnessed.entry.records_head, status.heads)), "status.stale")
+        require(witnessed.entry.policy in status.policy.lineage, "status.stale")
+        has_witnessed_head = any(map(witnessed.entry.records_head, status.heads))
+        require(has_witnessed_head, "status.stale")
+
     # Under the same policy, a status file can also include revocations that no witness has cosigned yet.
     if status.policy.digest == known.policy.digest:
-        require(
-            set(filter(_is_in_effect, revocations_of(known, history))) <= status.revocations, "status.stale"
-        )
+        in_effect = {outcome for outcome in revocations_of(known, history) if _is_in_effect(outcome)}
+        require(in_effect <= status.revocations, "status.stale")
 
 
 def _is_in_effect(outcome: Outcome) -> bool:
@@ -118,5 +123,7 @@ def _check_bundle(agent: Agent, bundle: bytes, ceremony: CeremonyState, status: 
         version=request.version,
         allow_break_glass=True,
     )
-    release = verify(bundle, replace(agent.require_trust(), status_url=None), inputs, status=status, at=now())
+
+    offline_trust = replace(agent.require_trust(), status_url=None)
+    release = verify(bundle, offline_trust, inputs, status=status, at=now())
     require(release.commit.entry == ceremony.chain[-1].entry, "log.fork")

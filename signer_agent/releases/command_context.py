@@ -87,6 +87,7 @@ class CommandContext:
         self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
         self._typed: tuple[str, ...] = options.typed
         self._out: str | None = options.out
+
         paths = {"--from": options.source, "--out": self._out}
         transfers = "".join(f" {option} {shell_quote(path)}" for option, path in paths.items() if path)
         self._viewer = Viewer(name=self.name, options=agent.home.option + transfers)
@@ -103,8 +104,10 @@ class CommandContext:
     def repeat_command(self, options: str) -> str:
         """Return the command that the user typed, with additional options."""
         end = self._typed.index("--") if "--" in self._typed else len(self._typed)
-        arguments = [*map(shell_quote, self._typed)]
-        return " ".join(["quorumseal", *arguments[:end], *filter(None, [options]), *arguments[end:]])
+        arguments = [shell_quote(argument) for argument in self._typed]
+        if options:
+            arguments.insert(end, options)
+        return " ".join(["quorumseal", *arguments])
 
     def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
@@ -136,12 +139,18 @@ class CommandContext:
             return [select_by_prefix(ceremonies, prefix)]
         if groups := self.open_groups(release):
             return select_only_group(groups)
-        stops = [ceremony for ceremony in ceremonies if ceremony.ending is None]
-        own = [ceremony for ceremony in stops if self.name in ceremony.request.requesters]
+
+        open_stops = [ceremony for ceremony in ceremonies if ceremony.ending is None]
+        for stop in open_stops:
+            if self.name in stop.request.requesters:
+                return [stop]
+        if open_stops:
+            return [open_stops[0]]
+
         # An emergency ends after its regular request, which says better what happened.
         ended = (other for other in ceremonies if other.is_committed or not has_link(other.request))
         last = max(ended, key=lambda ceremony: ceremony.chain[-1].position, default=ceremonies[-1])
-        return (own or stops)[:1] or [last]
+        return [last]
 
     def unnamed_error(self, ceremony: CeremonyState, action: str) -> UserFacingError:
         """Return the error for an action that ``--yes`` allows only together with ``--request``."""
@@ -180,8 +189,11 @@ class CommandContext:
             return None
 
         ceremony = agent.history.find_ceremony(objection.request)
-        if ceremony is None or agent.is_open(ceremony.request) or not ceremony.request.action.releases:
+        if ceremony is None or agent.is_open(ceremony.request):
             return None
+        if not ceremony.request.action.releases:
+            return None
+
         release = ReleaseId.of(ceremony.request)
         return self.too_late_error(release) if self.is_approved(release) else None
 
@@ -193,10 +205,8 @@ class CommandContext:
     def too_late_error(self, release: ReleaseId) -> UserFacingError:
         """Return the error for someone who objects to a release that is already approved."""
         reason = f"Too late: {release} is already approved"
-        hold = f"hold {release.argument} --reason TEXT"
-        return UserFacingError(
-            "request.already_approved", reason, "To suspend it:", command=self.command(hold)
-        )
+        command = self.command(f"hold {release.argument} --reason TEXT")
+        return UserFacingError("request.already_approved", reason, "To suspend it:", command=command)
 
     def record(self, release: ReleaseId) -> ReleaseRecord:
         """Build the current release record from the agent's copy of the log."""
@@ -228,8 +238,7 @@ class CommandContext:
         Raises:
             UserFacingError: The requests include a hold or revocation, but this command added nothing to it.
         """
-        ceremonies = filter(None, map(self.agent.history.find_ceremony, requests))
-        supported_stops = [ceremony for ceremony in ceremonies if not ceremony.request.action.releases]
+        supported_stops = self._find_stop_requests(requests)
         for stop in supported_stops:  # The user relies on it, even if a thief signed it in their name.
             remember_statement(self.agent.home, stop.request, self.agent.history)
         if supported_stops:
@@ -241,19 +250,36 @@ class CommandContext:
             self.screen.say(Severity.PROVED, done)
         report = await_stops(self.agent, [*objections, *commits])
         record = self.record(release) if is_known else None
+
         if self.as_json:
             print_json({"done": True, "record": plain(record), **report.to_json(), **(more or {})})
             return report.exit_code
+
         report.draw(self.screen, self.agent)
-        if not self.explain_transfer_file() and record is not None and not report.approved:
-            draw_verdict(self.screen, record, self.viewer, list_remarks(record))
-            if shows_notified:
-                draw_notified(self.screen, self.agent, record)
-            if record.is_stopped:
-                self._draw_after_stop(record)
-            else:
-                draw_next_steps(self.screen, record, self.viewer)
+        is_in_transit = self.explain_transfer_file()
+        if record is not None and not is_in_transit and not report.approved:
+            self._draw_status(record, shows_notified=shows_notified)
         return report.exit_code
+
+    def _find_stop_requests(self, digests: Sequence[str]) -> list[CeremonyState]:
+        """Return the logged holds and revocations among the requests with these digests."""
+        history = self.agent.history
+        stops = []
+        for digest in digests:
+            ceremony = history.find_ceremony(digest)
+            if ceremony is not None and not ceremony.request.action.releases:
+                stops.append(ceremony)
+        return stops
+
+    def _draw_status(self, record: ReleaseRecord, *, shows_notified: bool) -> None:
+        draw_verdict(self.screen, record, self.viewer, list_remarks(record))
+        if shows_notified:
+            draw_notified(self.screen, self.agent, record)
+
+        if record.is_stopped:
+            self._draw_after_stop(record)
+        else:
+            draw_next_steps(self.screen, record, self.viewer)
 
     def _check_has_signed(self, stop: CeremonyState) -> None:
         """Refuse to report an earlier statement as a success, because it may be a thief's, or outdated."""
@@ -280,9 +306,13 @@ class CommandContext:
         state = self.agent.state
         if stale := stale_signatures_text(record, state.policy):
             self.screen.say(Severity.WARNING, stale)
-        viewer = replace(self.viewer, status_file=try_save_status_file(self.agent))
-        draw_next_steps(self.screen, record, viewer)
-        if state.blocked - {key.id for key in state.policy.revoked_keys}:
+
+        viewer = self.viewer
+        status_file = try_save_status_file(self.agent)
+        draw_next_steps(self.screen, record, replace(viewer, status_file=status_file))
+
+        blocked_but_not_revoked = state.blocked - {key.id for key in state.policy.revoked_keys}
+        if blocked_but_not_revoked:
             label = (
                 "Your users still trust the blocked keys. To revoke them, now or after their owner rejoins:"
             )
@@ -290,10 +320,12 @@ class CommandContext:
 
     def explain_transfer_file(self) -> bool:
         """If the signed statements were written to a transfer file, say how to submit it and return True."""
-        if self._out is not None:
-            label = "This takes effect only after the transfer file is submitted from a connected computer:"
-            self.screen.command(label, f"quorumseal submit {shell_quote(self._out)}")
-        return self._out is not None
+        if self._out is None:
+            return False
+
+        label = "This takes effect only after the transfer file is submitted from a connected computer:"
+        self.screen.command(label, f"quorumseal submit {shell_quote(self._out)}")
+        return True
 
 
 @contextmanager

@@ -9,6 +9,7 @@ import os
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import chain
 from typing import Final
 
 from quorumseal.errors import ExitCode, exit_code_of
@@ -79,9 +80,15 @@ class StopReport(Frozen, kw_only=True):
         A confirmed report has no fields, because its stops may not be all of those that the user intended.
         Only ``wait --confirmed`` checks that, so only that command tells a script that it is safe.
         """
-        fields = {"confirmed": False, "unconfirmed": sorted(self.people | self.machines)}
-        has_failed = (self.exit_code if exit_code is None else exit_code) == ExitCode.WAITING
-        return {} if self.is_confirmed else {**fields, **({"code": _UNCONFIRMED} if has_failed else {})}
+        if self.is_confirmed:
+            return {}
+        if exit_code is None:
+            exit_code = self.exit_code
+
+        fields: dict[str, object] = {"confirmed": False, "unconfirmed": sorted(self.people | self.machines)}
+        if exit_code == ExitCode.WAITING:
+            fields["code"] = _UNCONFIRMED
+        return fields
 
     @property
     def summary(self) -> str:
@@ -95,24 +102,33 @@ class StopReport(Frozen, kw_only=True):
     def draw(self, screen: Screen, agent: Agent) -> None:
         """Draw the result, and what the user can do about it."""
         if self.approved:
-            release = self.approved.replace("@", " ", 1)
-            if agent.records([read_release(self.approved)])[0].verdict.ratify_by:
-                screen.say(Severity.CRITICAL, f"Too late: the break-glass release of {release} stays valid.")
-                screen.command("To revoke it:", agent.home.command(f"revoke {self.approved} --reason TEXT"))
-            else:
-                screen.say(Severity.CRITICAL, f"Too late: {release} was approved first.")
-                screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
+            self._draw_too_late(screen, agent)
             return
+
         if self.is_in_finished_log:
             text = f"Not confirmed: {self.subject} is in a finished log. Tell your colleagues directly."
             screen.say(Severity.WAITING, text)
         elif self.subject and self.is_confirmed:
             screen.say(Severity.PROVED, f"Confirmed. The coordinator can no longer ignore {self.subject}.")
+
         for caution in self.cautions:
             screen.say(Severity.WARNING, caution)
-        # During the initial setup, the report is empty and the agent has no log yet.
-        colleagues = self.people & agent.state.policy.persons if self.people else frozenset()
-        if self.people:
+        self._draw_missing(screen, agent)
+
+    def _draw_too_late(self, screen: Screen, agent: Agent) -> None:
+        release = self.approved.replace("@", " ", 1)
+        [record] = agent.records([read_release(self.approved)])
+        if record.verdict.ratify_by:
+            screen.say(Severity.CRITICAL, f"Too late: the break-glass release of {release} stays valid.")
+            screen.command("To revoke it:", agent.home.command(f"revoke {self.approved} --reason TEXT"))
+        else:
+            screen.say(Severity.CRITICAL, f"Too late: {release} was approved first.")
+            screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
+
+    def _draw_missing(self, screen: Screen, agent: Agent) -> None:
+        colleagues: frozenset[str] = frozenset()
+        if self.people:  # During the initial setup, the report is empty and the agent has no log yet.
+            colleagues = self.people & agent.state.policy.persons
             risk = "Until they have, a compromised coordinator could ignore it."
             advice = " Tell them directly." if colleagues else ""
             screen.say(Severity.WAITING, f"{self._missing_text(self.people)} {risk}{advice}")
@@ -121,6 +137,7 @@ class StopReport(Frozen, kw_only=True):
             screen.say(Severity.WARNING, f"{self._missing_text(self.machines)} {advice}")
         if self.enough:
             screen.add(f"Any {self.enough} of these {len(self.people | self.machines)} would be enough.")
+
         if colleagues:
             screen.command("Ask them to run: ", "quorumseal list")
         if self.people or self.machines:
@@ -137,8 +154,14 @@ class StopReport(Frozen, kw_only=True):
 
 def stops_of(agent: Agent, requests: Iterable[str], signer: str | None = None) -> list[StoredEntry]:
     """Return the logged stops of the requests with these digests, but only the given signer's rejections."""
+    history = agent.history
     stops = []
-    for ceremony in filter(None, map(agent.history.find_ceremony, requests)):
+    for digest in requests:
+        ceremony = history.find_ceremony(digest)
+        if ceremony is None:
+            continue
+
+        # The chain starts with the request, which is followed by one entry for each decision.
         for stored, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
             if isinstance(signed.decision, Rejection) and signer in (None, signed.decision.signer):
                 stops.append(stored)
@@ -149,9 +172,10 @@ def stops_of(agent: Agent, requests: Iterable[str], signer: str | None = None) -
 
 def newest_stops(agent: Agent, *, before: int | None = None) -> list[StoredEntry]:
     """Return the newest policy and the newest stop. Once they are confirmed, so is the whole current log."""
-    labels = index_keys.POLICIES, index_keys.STOPS
-    found = (agent.history.find(label, newest=1, before=before) for label in labels)
-    return [stored for newest in found for stored in newest if stored.position > 0]
+    newest: list[StoredEntry] = []
+    for label in (index_keys.POLICIES, index_keys.STOPS):
+        newest += agent.history.find(label, newest=1, before=before)
+    return [stored for stored in newest if stored.position > 0]
 
 
 def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool = False) -> StopReport:
@@ -162,39 +186,69 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
     """
     if not stops:
         return StopReport()
+
     approved = find_overtaken_veto(agent, stops)
     if any(_releases_before(agent, stops)):  # The veto is worth only as much as the stop that ended those.
         stops = [*stops, *newest_stops(agent)]
-    state = agent.state
-    policy = agent.state.policy
-    found = {stop: state.shortfalls(stop) for stop in stops if stop.position >= state.first}
-    for stop in (stop for stop in found if policy.release_keys and stop.entry.type is EntryType.POLICY):
-        from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys  # Few commands need this.
 
-        keys = fetch_unconfirmed_keys(agent.transport, state)
-        if not keys:
-            _remember_receipts(agent)
-        hosts = (host_text(listed, policy) for listed in policy.release_keys if listed.key in keys)
-        found[stop] += [Shortfall(names=frozenset({host}), needed=1) for host in hosts]
-    shortfalls = {shortfall for of_stop in found.values() for shortfall in of_stop}
+    shortfalls_by_stop = _find_shortfalls(agent, stops)
+    shortfalls = set(chain.from_iterable(shortfalls_by_stop.values()))
     missing = frozenset(name for shortfall in shortfalls for name in shortfall.names)
-    needed = max((shortfall.needed for shortfall in shortfalls), default=0)
-    pending = sorted((stop for stop in stops if found.get(stop) != []), key=lambda stop: stop.position)
-    subjects = dict.fromkeys(_describe(agent, stop, is_brief=is_brief) for stop in (pending or stops)[-2:])
-    stolen = (cosigner for cosigner in cosigners_of(policy).witnesses if cosigner.key.id in state.blocked)
-    blocked = sorted(missing & {witness_owner(cosigner.name) for cosigner in stolen})
+
+    # A stop in a finished log has no list of shortfalls, so it counts as unconfirmed.
+    unconfirmed = [stop for stop in stops if shortfalls_by_stop.get(stop) != []]
+    unconfirmed.sort(key=lambda stop: stop.position)
+
+    persons = agent.state.policy.persons
     return StopReport(
-        subject=" or ".join(subjects),
-        people=missing & policy.persons,
-        machines=missing - policy.persons,
-        enough=needed if needed < len(missing) and all(one.names == missing for one in shortfalls) else None,
+        subject=_describe_last_two(agent, unconfirmed or stops, is_brief=is_brief),
+        people=missing & persons,
+        machines=missing - persons,
+        enough=_count_enough(shortfalls, missing),
         approved=approved,
-        is_in_finished_log=any(stop not in found for stop in stops),
-        cautions=(
-            *(f"{name}'s key is blocked, so it confirms nothing." for name in blocked),
-            *_witness_cautions(agent, stops),
-        ),
+        is_in_finished_log=any(stop not in shortfalls_by_stop for stop in stops),
+        cautions=(*_blocked_key_cautions(agent, missing), *_witness_cautions(agent, stops)),
     )
+
+
+def _find_shortfalls(agent: Agent, stops: Sequence[StoredEntry]) -> dict[StoredEntry, list[Shortfall]]:
+    """Return the confirmations that each stop lacks. Stops in a finished log are left out."""
+    state = agent.state
+    shortfalls = {stop: state.shortfalls(stop) for stop in stops if stop.position >= state.first}
+
+    for stop in shortfalls:
+        if state.policy.release_keys and stop.entry.type is EntryType.POLICY:
+            shortfalls[stop] += _fetch_host_shortfalls(agent)
+    return shortfalls
+
+
+def _fetch_host_shortfalls(agent: Agent) -> list[Shortfall]:
+    """Return a shortfall for each signing host that has not confirmed the active policy."""
+    from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys  # Few commands need this.
+
+    unconfirmed_keys = fetch_unconfirmed_keys(agent.transport, agent.state)
+    if not unconfirmed_keys:
+        _remember_receipts(agent)
+
+    policy = agent.state.policy
+    hosts = (host_text(listed, policy) for listed in policy.release_keys if listed.key in unconfirmed_keys)
+    return [Shortfall(names=frozenset({host}), needed=1) for host in hosts]
+
+
+def _count_enough(shortfalls: set[Shortfall], missing: frozenset[str]) -> int | None:
+    """Return how many of the missing would do, or None if all are needed or it matters which ones."""
+    needed = max((shortfall.needed for shortfall in shortfalls), default=0)
+    are_interchangeable = all(shortfall.names == missing for shortfall in shortfalls)
+    if are_interchangeable and needed < len(missing):
+        return needed
+    return None
+
+
+def _blocked_key_cautions(agent: Agent, missing: frozenset[str]) -> list[str]:
+    state = agent.state
+    cosigners = cosigners_of(state.policy).witnesses
+    blocked = {witness_owner(cosigner.name) for cosigner in cosigners if cosigner.key.id in state.blocked}
+    return [f"{name}'s key is blocked, so it confirms nothing." for name in sorted(missing & blocked)]
 
 
 def _remember_receipts(agent: Agent) -> None:
@@ -211,25 +265,46 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
     """
     if agent.is_air_gapped or not stops:
         return StopReport()
-    unstarted = set[str]()
-    cautions = list[str]()
     end = time.monotonic() + MAX_WAIT_SECONDS
-    for new in (LoggedPolicy.of(stop) for stop in stops if stop.entry.type is EntryType.POLICY):
-        old = LoggedPolicy.of(agent.history.find(index_keys.POLICIES, newest=1, before=new.position)[0])
-        unstarted |= _added_machines(old.policy, new.policy)
-        cautions += _cautions_about(old.policy, new.policy)
+
+    unstarted: set[str] = set()
+    cautions: list[str] = []
+    for old, new in _policy_changes(agent, stops):
+        unstarted |= _added_machines(old, new)
+        cautions += _cautions_about(old, new)
+
     agent.time_budget.add(MAX_WAIT_SECONDS)
     while True:
         report = examine_stops(agent, stops, is_brief=True)
-        excused = report.machines & unstarted
         if report.approved:
             return report
+
+        # Nobody can have started a machine that was just added, so its absence is as normal as a person's.
+        excused = report.machines & unstarted
         report = replace(report, people=report.people | excused, machines=report.machines - excused)
-        is_waiting = report.machines or (report.people and not os.environ.get(NO_WAIT_VARIABLE))
-        if not (is_waiting and agent.is_current and (seconds := end - time.monotonic()) > 0):
+
+        seconds_left = end - time.monotonic()
+        can_wait = agent.is_current and seconds_left > 0
+        if not can_wait or not _is_worth_waiting(report):
             return replace(report, cautions=(*report.cautions, *cautions))
+
         time.sleep(_PAUSE_SECONDS)
-        agent.sync_if_possible(wait_seconds=min(seconds, _RECEIPT_SECONDS))
+        agent.sync_if_possible(wait_seconds=min(seconds_left, _RECEIPT_SECONDS))
+
+
+def _policy_changes(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[tuple[Policy, Policy]]:
+    """Yield the old and the new policy for each stop that is a policy."""
+    for stop in stops:
+        if stop.entry.type is EntryType.POLICY:
+            new = LoggedPolicy.of(stop)
+            previous = agent.history.find(index_keys.POLICIES, newest=1, before=new.position)[0]
+            yield LoggedPolicy.of(previous).policy, new.policy
+
+
+def _is_worth_waiting(report: StopReport) -> bool:
+    if report.machines:
+        return True
+    return bool(report.people) and not os.environ.get(NO_WAIT_VARIABLE)
 
 
 def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
@@ -240,13 +315,17 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
     """
     for release in _releases_before(agent, stops):
         validity = validity_of(release, agent.state, agent.history, at=now())
+        version = release.request.version
+
         # The revocation of another version may cover only one shared file, and the others would still verify.
         revocations = (outcome.revocation for outcome in validity.revocations if outcome.revocation)
-        is_revoked = any(own.version == release.request.version and not own.until for own in revocations)
+        is_revoked = any(revocation.version == version and not revocation.until for revocation in revocations)
+
         # Only the approvals are recounted, because the coordinator may be withholding honest cosignatures.
         has_quorum = count(release.ceremony, release.policy, validity.void_keys).is_approved
         # A hold expires, so it does not count as an end.
         has_ended = is_revoked or has_expired(release.ceremony, agent.state.policy, at=now())
+
         if has_quorum and not has_ended and validity.condition is not Validity.UNLISTED:
             return release.release
     return ""
@@ -298,22 +377,36 @@ def _only_supplements(repeat: CeremonyState, release: CeremonyState) -> bool:
     return is_later and is_regular and (adds_target or adds_signature)
 
 
+def _describe_last_two(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool) -> str:
+    descriptions = [_describe(agent, stop, is_brief=is_brief) for stop in stops[-2:]]
+    return " or ".join(dict.fromkeys(descriptions))
+
+
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     """Return a description such as ``your veto``, ``the hold on widget 1.0``, or ``the new policy``."""
     if stop.entry.type is EntryType.NOTE:
         return _describe_veto(agent, stop, is_brief=is_brief)
     if stop.entry.ceremony is None:
         return _NEW_POLICY
+
     ceremony = load_ceremony(agent.history, stop.entry.ceremony, before=stop.position + 1)
     if ceremony.is_committed:
         return describe_request(ceremony.request)
+
     signed = ceremony.decisions[-1]
-    kind = "cancellation" if is_cancellation(signed.decision) else "rejection"
-    kind = "veto" if is_veto(signed, ceremony.ceremony) else kind
-    is_own = signed.decision.signer == agent.settings.name
+    if is_veto(signed, ceremony.ceremony):
+        kind = "veto"
+    elif is_cancellation(signed.decision):
+        kind = "cancellation"
+    else:
+        kind = "rejection"
+
     release = describe_request(ceremony.request)
-    owner = "your" if is_own else f"{signed.decision.signer}'s"
-    return f"{owner} {kind}" if is_own and is_brief else f"{owner} {kind} of {release}"
+    if signed.decision.signer != agent.settings.name:
+        return f"{signed.decision.signer}'s {kind} of {release}"
+    if is_brief:
+        return f"your {kind}"
+    return f"your {kind} of {release}"
 
 
 def _describe_veto(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
@@ -334,26 +427,32 @@ def host_text(listed: ReleaseKey, policy: Policy, article: str = "the") -> str:
 
 def _added_machines(old: Policy, new: Policy) -> set[str]:
     """Return the agents and signing hosts that a policy adds, so that nobody has started them yet."""
-    hosts = {host_text(listed, new) for listed in new.release_keys if listed.key not in old.keys}
-    return hosts | {agent.name for agent in agent_keys_of(new)} - {agent.name for agent in agent_keys_of(old)}
+    added_hosts = {host_text(listed, new) for listed in new.release_keys if listed.key not in old.keys}
+    new_agents = {agent.name for agent in agent_keys_of(new)}
+    old_agents = {agent.name for agent in agent_keys_of(old)}
+    return added_hosts | (new_agents - old_agents)
 
 
 def _cautions_about(old: Policy, new: Policy) -> Iterator[str]:
     """Yield a warning for each risk of a policy change that no confirmation can rule out."""
-    kept = {key.id for key in new.keys}
     shut_down = "Shut it down, and revoke its credentials."
-    for name in sorted(set(publishers_of(old)) - set(publishers_of(new))):
+    removed_publishers = set(publishers_of(old)) - set(publishers_of(new))
+    for name in sorted(removed_publishers):
         yield f"{name} cannot confirm its own removal. {shut_down}"
 
-    shared = {key.key for key in threshold_keys_of(old).values()}
+    kept_ids = {key.id for key in new.keys}
+    threshold_keys = threshold_keys_of(old).values()
+    shared_ids = {key.key for key in threshold_keys}
     for listed in old.release_keys:
-        if listed.key.id not in kept:
-            advice = "Erase its shares." if listed.key.id in shared else shut_down
+        if listed.key.id not in kept_ids:
+            advice = "Erase its shares." if listed.key.id in shared_ids else shut_down
             yield f"{host_text(listed, old, 'The former')} cannot confirm its own removal. {advice}"
 
-    holders = {name for key in threshold_keys_of(old).values() if key.key in kept for name in key.holders}
+    kept_threshold_keys = [key for key in threshold_keys if key.key in kept_ids]
+    holders = {name for key in kept_threshold_keys for name in key.holders}
+    kept_agent_ids = {agent.key.id for agent in agent_keys_of(new)}
     for agent in agent_keys_of(old):
-        if agent.name in holders and all(agent.key.id != other.key.id for other in agent_keys_of(new)):
+        if agent.name in holders and agent.key.id not in kept_agent_ids:
             yield f"The former agent of {agent.name} cannot confirm its own removal. Erase its key share."
 
 
@@ -362,17 +461,22 @@ def _witness_cautions(agent: Agent, stops: Sequence[StoredEntry]) -> Iterator[st
 
     A coordinator could withhold such a policy, and log it just after a veto that the removed witnesses lack.
     """
-    if (change := agent.state.stops.last_witness_change) < max(1, min(stop.position for stop in stops)):
+    change = agent.state.stops.last_witness_change
+    oldest_stop = min(stop.position for stop in stops)
+    if change < max(1, oldest_stop):  # The first policy, at position 0, is not a change.
         return
+
     logged = agent.history.find(index_keys.POLICIES, newest=2, before=change + 1)
     old, new = (LoggedPolicy.of(stored).policy for stored in logged)
     kept = {key.id for key in new.keys}
     removed = [witness_owner(witness.name) for witness in old.log.witnesses if witness.key.id not in kept]
+
     if len(removed) >= old.log.threshold:
         remaining = {witness_owner(witness.name) for witness in new.log.witnesses}
         names = names_text(f"{name}'s old key" if name in remaining else name for name in removed)
-        role = "witnesses" if removed[1:] else "a witness"
+        role = "witnesses" if len(removed) > 1 else "a witness"
         yield f"Users with an older trust file still accept {names} as {role}. Have them update it."
+
     if len(old.log.witnesses) - len(removed) < old.log.threshold:
         from quorumseal.messages.formatting import format_log_verification_code  # This import is slow.
 

@@ -43,7 +43,8 @@ def run_queue(
         screen.line(f"Release {number} of {len(queue)}: {release}. Canceling at the prompt skips it.")
 
         try:
-            exit_code = max(exit_code, handle(release))
+            release_exit_code = handle(release)
+            exit_code = max(exit_code, release_exit_code)
         except QuorumsealError as error:
             if _affects_every_release(error):
                 raise

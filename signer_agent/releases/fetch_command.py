@@ -8,7 +8,7 @@ from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, UserFacingError
-from quorumseal.frozen import plain
+from quorumseal.frozen import Frozen, plain
 from quorumseal.kernel.policy import Action
 from quorumseal.messages.duties import list_remarks
 from quorumseal.record.duties import list_emergency_targets
@@ -63,6 +63,16 @@ class Options(AgentOptions):
     log: str | None
 
 
+class _SavedRelease(Frozen, kw_only=True):
+    """The paths to which a release's files were saved, and what the user must know to distribute them."""
+
+    bundle: str
+    status: str
+    signatures: str | None
+    signing_delay: str | None
+    outdated_targets: tuple[str, ...]
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
     add = parser.add_argument
@@ -73,9 +83,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    if [options.release is not None, options.status, options.log is not None].count(True) != 1:
+    choices = [options.release is not None, options.status, options.log is not None]
+    if choices.count(True) != 1:
         next_step = "Specify exactly one of the following: a release, --status, or --log FILE."
         raise UserFacingError("usage.arguments", "Cannot determine what to fetch", next_step)
+
     with open_agent(options) as agent:
         context = CommandContext(agent, options)
         if options.log is not None:
@@ -93,19 +105,20 @@ def run(options: Options) -> int:
 def _fetch_log(context: CommandContext, path: str) -> None:
     write_log_export(context.agent, path)
     state = context.agent.replica.state
-    name = shell_quote(os.path.basename(path))
     if context.as_json:
         entries = state.size if state else 0
         print_json({"done": True, "log": path, "entries": entries, "current": context.agent.is_current})
         return
+
     screen = context.screen
-    label = "Copy the file to the air-gapped computer, and run this command there:"
+    name = shell_quote(os.path.basename(path))
     if state is None:
-        screen.say(
-            Severity.WAITING, f"There is no log yet. Exported the initial setup to {shell_quote(path)}."
-        )
+        text = f"There is no log yet. Exported the initial setup to {shell_quote(path)}."
+        screen.say(Severity.WAITING, text)
+        label = "Copy the file to the air-gapped computer, and run this command there:"
         screen.command(label, f"quorumseal join --from {name} --out signed.transfer")
         return
+
     as_of = time_text(state.witness_state.at)
     screen.say(Severity.PROVED, f"Exported the log as of {as_of} to {shell_quote(path)}.")
     label = "For a restore, send the file to the operator. To read it on an air-gapped computer, run there:"
@@ -118,66 +131,87 @@ def _fetch_status(context: CommandContext, directory: str) -> None:
     if context.as_json:
         print_json({"done": True, "status": path})
         return
+
     as_of = time_text(status.as_of)
-    context.screen.say(
-        Severity.PROVED, f"Downloaded and verified {shell_quote(path)}, current as of {as_of}."
-    )
+    text = f"Downloaded and verified {shell_quote(path)}, current as of {as_of}."
+    context.screen.say(Severity.PROVED, text)
     context.screen.add("Publish this file where your users download your releases.")
 
 
 def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
     ceremony = _find_valid_release(context, release)
+    saved = _save_release(context, ceremony, directory)
+
+    record = context.record(release)
+    has_files, command = _verify_command(context, ceremony, directory, saved.bundle, saved.status)
+    if context.as_json:
+        print_json(
+            {
+                "done": True,
+                "record": plain(record),
+                "bundle": saved.bundle,
+                "status": saved.status,
+                "signatures": saved.signatures,
+                "signing_delay": saved.signing_delay,
+                "awaited_holders": plain([holder for step in record.next_steps for holder in step.holders]),
+                "verify": command,
+            }
+        )
+        return
+
+    _draw_saved_release(context, record, saved)
+
+    screen = context.screen
+    screen.line()
+    for label, duty_command in duty_commands(record, context.viewer):
+        screen.command(label, duty_command)
+    purpose = "To verify the release as a user would"
+    screen.command(f"{purpose}:" if has_files else f"{purpose}, add the release files and run:", command)
+
+
+def _save_release(context: CommandContext, ceremony: CeremonyState, directory: str) -> _SavedRelease:
+    """Download, verify, and write the status file, a release's bundle, and its signature files."""
     published, _ = fetch_published(context.agent, ceremony)
     check_usable_names([bundle_name(ceremony)])
+
     # Write the status file first, so that a new bundle is never in a directory with an older status file.
     # The bundle's file name is computed locally, because a name from the coordinator would be untrusted.
-    status, bundle = _write(
-        directory, {STATUS_NAME: published.status, bundle_name(ceremony): published.bundle}
-    )
+    files = {STATUS_NAME: published.status, bundle_name(ceremony): published.bundle}
+    status, bundle = _write(directory, files)
     signatures = write_signature_files(directory, ceremony.release, published.signature_files)
 
     outdated_targets = _list_outdated_targets(context, ceremony)
     if outdated_targets and published.signing_delay is None:
         _remember_ratified_bundle(context, ceremony)
 
-    record = context.record(release)
-    has_files, command = _verify_command(context, ceremony, directory, bundle, status)
-    if context.as_json:
-        print_json(
-            {
-                "done": True,
-                "record": plain(record),
-                "bundle": bundle,
-                "status": status,
-                "signatures": signatures,
-                "signing_delay": published.signing_delay,
-                "awaited_holders": plain([holder for step in record.next_steps for holder in step.holders]),
-                "verify": command,
-            }
-        )
-        return
+    return _SavedRelease(
+        bundle=bundle,
+        status=status,
+        signatures=signatures,
+        signing_delay=published.signing_delay,
+        outdated_targets=outdated_targets,
+    )
+
+
+def _draw_saved_release(context: CommandContext, record: ReleaseRecord, saved: _SavedRelease) -> None:
     screen = context.screen
-    screen.say(Severity.PROVED, f"Downloaded and verified {shell_quote(bundle)} and {shell_quote(status)}.")
+    text = f"Downloaded and verified {shell_quote(saved.bundle)} and {shell_quote(saved.status)}."
+    screen.say(Severity.PROVED, text)
+
     severity, _ = verdict_line(record, context.viewer)
     if severity is not Severity.PROVED or record.next_steps:
         draw_verdict(screen, record, context.viewer, list_remarks(record))
-    if signatures:
-        name = shell_quote(signatures)
+    if saved.signatures:
+        name = shell_quote(saved.signatures)
         screen.say(Severity.FACT, f"Also downloaded {name}, for verification with other tools.")
-    if not is_being_stopped(record):
-        screen.add(
-            f"Distribute {'all of these' if signatures else 'both'} files together with the release files."
-        )
-        if outdated_targets:
-            screen.say(Severity.WARNING, _explain_replacement(outdated_targets, bundle))
-    if published.signing_delay is not None:
-        screen.say(Severity.WARNING, _explain_missing_signatures(record, published.signing_delay))
 
-    screen.line()
-    for label, duty_command in duty_commands(record, context.viewer):
-        screen.command(label, duty_command)
-    purpose = "To verify the release as a user would"
-    screen.command(f"{purpose}:" if has_files else f"{purpose}, add the release files and run:", command)
+    if not is_being_stopped(record):
+        which = "all of these" if saved.signatures else "both"
+        screen.add(f"Distribute {which} files together with the release files.")
+        if saved.outdated_targets:
+            screen.say(Severity.WARNING, _explain_replacement(saved.outdated_targets, saved.bundle))
+    if saved.signing_delay is not None:
+        screen.say(Severity.WARNING, _explain_missing_signatures(record, saved.signing_delay))
 
 
 def _explain_missing_signatures(record: ReleaseRecord, delay: str) -> str:
@@ -221,17 +255,24 @@ def _find_valid_release(context: CommandContext, release: ReleaseId) -> Ceremony
         for ceremony in reversed(approved_releases(agent.history, release)):
             if validity_of(ceremony, agent.state, agent.history, at=now()).condition is wanted:
                 return ceremony
+
+    raise _no_bundle_error(context, release, record)
+
+
+def _no_bundle_error(context: CommandContext, release: ReleaseId, record: ReleaseRecord) -> UserFacingError:
     code = STATE_CODES.get(record.verdict.state, "bundle.missing")
-    label = "To see the release's status, run:"
-    arguments = f"show {release.argument}"
     if code == "release.waiting":
         label = "To wait for the result, run:"
         arguments = f"wait {release.argument}"
     elif code in ("release.held", "release.revoked"):
         label = "To download the status file that informs your users, run:"
         arguments = "fetch --status"
-    reason = f"{verdict_line(record, context.viewer)[1]} Nothing was written"
-    raise UserFacingError(code, reason, label, command=context.command(arguments))
+    else:
+        label = "To see the release's status, run:"
+        arguments = f"show {release.argument}"
+
+    _, verdict = verdict_line(record, context.viewer)
+    return UserFacingError(code, f"{verdict} Nothing was written", label, command=context.command(arguments))
 
 
 def _make_directory(directory: str) -> None:
@@ -253,21 +294,46 @@ def _verify_command(
 ) -> tuple[bool, str]:
     """Return whether the release's files are available locally, and a command that verifies the release."""
     agent = context.agent
-    names = [subject.name for subject in ceremony.request.artifacts if subject.uri is None]
-    places = [directory, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
-    candidates = ([os.path.join(place, name) for name in names] for place in places)
-    found = next(filter(None, ([*filter(os.path.isfile, candidate)] for candidate in candidates)), [])
-    paths = (found or [os.path.join(directory, name) for name in names])[:_MAX_NAMED_FILES]
-    arguments = [os.path.join(os.curdir, path) if path.startswith("-") else path for path in paths]
-    if not names:
-        arguments = ["--image", images_in(ceremony.request.artifacts)[0].pinned]
+    request = ceremony.request
+    names = [subject.name for subject in request.artifacts if subject.uri is None]
+
+    if names:
+        local_paths = _find_local_files(context, names, directory)
+        has_files = bool(local_paths)
+        paths = local_paths or [os.path.join(directory, name) for name in names]
+        arguments = [_path_argument(path) for path in paths[:_MAX_NAMED_FILES]]
+        is_beside_bundle = os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
+    else:
+        has_files = True  # An image needs no local file.
+        arguments = ["--image", images_in(request.artifacts)[0].pinned]
+        is_beside_bundle = False
+
     arguments += ["--trust", str(agent.home.trust_file)]
-    arguments += ["--product", ceremony.request.product, "--version", ceremony.request.version]
-    is_same_directory = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
-    if not is_same_directory or agent.require_trust().status_url:
+    arguments += ["--product", request.product, "--version", request.version]
+    if not is_beside_bundle or agent.require_trust().status_url:
         arguments += ["--bundle", bundle, "--status", status]
-    if ceremony.request.action is Action.BREAK_GLASS:
+    if request.action is Action.BREAK_GLASS:
         arguments.append("--allow-break-glass")
     if is_demo(agent.state.policy):
         arguments.append("--allow-demo")
-    return bool(found or not names), " ".join(["quorumseal verify", *map(shell_quote, arguments)])
+
+    return has_files, " ".join(["quorumseal verify", *map(shell_quote, arguments)])
+
+
+def _find_local_files(context: CommandContext, names: Sequence[str], directory: str) -> list[str]:
+    """Return the named files from the first place that has any: ``directory``, here, or ``artifacts``."""
+    places = [directory, ""]
+    if artifacts := context.agent.settings.artifacts:
+        places.append(str(artifacts))
+
+    for place in places:
+        paths = [os.path.join(place, name) for name in names]
+        existing = [path for path in paths if os.path.isfile(path)]
+        if existing:
+            return existing
+    return []
+
+
+def _path_argument(path: str) -> str:
+    """Spell a path so that it cannot be mistaken for an option."""
+    return os.path.join(os.curdir, path) if path.startswith("-") else path

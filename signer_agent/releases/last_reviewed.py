@@ -32,17 +32,17 @@ def remember_reviewed(context: CommandContext, request: Request) -> None:
 def note_files(context: CommandContext, request: Request, *, is_read: bool) -> None:
     """Warn if the signer has seen other files for a release, and remember these if a person is reading."""
     seen = _read_seen(context, request)
-    own = digest_files(request)
+    current = digest_files(request)
     release = ReleaseId.of(request)
+
     if has_seen_other_files(context, request):
-        change = "" if seen[-1] == own else ", and they have changed since you last looked"
+        change = "" if seen[-1] == current else ", and they have changed since you last looked"
         text = f"You have seen other files for {release}{change}. Make sure that you have reviewed these."
         context.screen.say(Severity.WARNING, text)
+
     if is_read and request.action.releases:
-        _write(
-            _file_of(context, ReleaseId.of(request), _FILES),
-            "\n".join([*(old for old in seen if old != own), own]),
-        )
+        others = [digest for digest in seen if digest != current]
+        _write(_file_of(context, release, _FILES), "\n".join([*others, current]))
 
 
 def confirm_files(context: CommandContext, request: Request) -> None:
@@ -53,7 +53,11 @@ def confirm_files(context: CommandContext, request: Request) -> None:
 
 def has_seen_other_files(context: CommandContext, request: Request) -> bool:
     """Return whether the signer has seen a request for the same version with different files."""
-    return request.action.releases and bool({*_read_seen(context, request)} - {digest_files(request)})
+    if not request.action.releases:
+        return False
+
+    others = set(_read_seen(context, request)) - {digest_files(request)}
+    return bool(others)
 
 
 def digest_files(request: Request) -> str:
@@ -81,9 +85,10 @@ def forget_reviewed(context: CommandContext, release: ReleaseId) -> None:
 
 def check_is_last_reviewed(context: CommandContext, request: Request) -> None:
     """Raise an error if the signer last reviewed a different request for the same release."""
+    release = ReleaseId.of(request)
     with suppress(OSError):  # The file does not exist if the signer has not reviewed any request.
-        if _file_of(context, ReleaseId.of(request)).read_bytes() != request.digest.encode():
-            release = ReleaseId.of(request)
+        reviewed_digest = _file_of(context, release).read_bytes()
+        if reviewed_digest != request.digest.encode():
             reason = f"Nothing was signed, because the open request for {release} is not the one you reviewed"
             command = context.command(f"review {release.argument}")
             raise UserFacingError("review.other", reason, "Review the new request first:", command=command)

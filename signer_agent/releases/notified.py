@@ -21,12 +21,15 @@ from signer_agent.agent import Agent
 
 def draw_notified(screen: Screen, agent: Agent, record: ReleaseRecord) -> None:
     """Tell a requester who is being notified, and whom they have to tell themselves."""
-    deciding = (
-        step for step in record.next_steps if step.action in (PendingAction.DECIDE, PendingAction.VETO)
-    )
-    signers = {name for step in deciding for name in step.signers}
+    signers: set[str] = set()
+    for step in record.next_steps:
+        if step.action in (PendingAction.DECIDE, PendingAction.VETO):
+            signers.update(step.signers)
     needed = (signers & agent.state.policy.persons) - {agent.settings.name}
-    status = _fetch_status(agent) if needed else None
+    if not needed:
+        return
+
+    status = _fetch_status(agent)
     if status is None:
         return
 

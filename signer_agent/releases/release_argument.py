@@ -105,7 +105,11 @@ def describe_vetoed(veto: Veto | LoggedVeto) -> str:
 
 def request_option(request: Request) -> str:
     """Return the ``--request`` option that selects the given request, for use in a suggested command."""
-    return f"--request {request.digest.partition(':')[2][:_SHOWN_DIGITS]}"
+    return f"--request {_hex_digest(request)[:_SHOWN_DIGITS]}"
+
+
+def _hex_digest(request: Request) -> str:
+    return request.digest.partition(":")[2]
 
 
 def select_by_prefix(ceremonies: Sequence[CeremonyState], prefix: str) -> CeremonyState:
@@ -114,33 +118,32 @@ def select_by_prefix(ceremonies: Sequence[CeremonyState], prefix: str) -> Ceremo
     Requests that have ended are also searched. Otherwise, an attacker could craft a new request whose digest
     has the same prefix as an ended request, and collect approvals that were meant for the ended one.
     """
-    matches = [
-        ceremony for ceremony in ceremonies if ceremony.request.digest.partition(":")[2].startswith(prefix)
-    ]
+    matches = [ceremony for ceremony in ceremonies if _hex_digest(ceremony.request).startswith(prefix)]
     if len(matches) != 1:
         reason = f"{count_text(len(matches), 'request')} for this release match --request {prefix}"
-        raise UserFacingError(
-            "usage.arguments", reason, 'Use a full digest from "quorumseal show --explain".', cause="request"
-        )
+        next_step = 'Use a full digest from "quorumseal show --explain".'
+        raise UserFacingError("usage.arguments", reason, next_step, cause="request")
     return matches[0]
 
 
 def group_open_requests(ceremonies: Sequence[CeremonyState]) -> list[list[CeremonyState]]:
     """Group a version's open release requests as people see them: a regular request, then its emergencies."""
+    releases = [ceremony for ceremony in ceremonies if ceremony.request.action.releases]
+    still_open = [ceremony for ceremony in releases if not ceremony.ending]
+    regular_first = sorted(still_open, key=lambda ceremony: ceremony.request.action is Action.BREAK_GLASS)
+
     groups: dict[str, list[CeremonyState]] = {}
-    still_open = (
-        ceremony for ceremony in ceremonies if ceremony.request.action.releases and not ceremony.ending
-    )
-    for ceremony in sorted(still_open, key=lambda ceremony: ceremony.request.action is Action.BREAK_GLASS):
-        first = find_partner(ceremony, ceremonies) or ceremony
-        groups.setdefault(first.request.digest, []).append(ceremony)
-    return [*groups.values()]
+    for ceremony in regular_first:
+        leader = find_partner(ceremony, ceremonies) or ceremony
+        groups.setdefault(leader.request.digest, []).append(ceremony)
+    return list(groups.values())
 
 
 def select_only_group(groups: Sequence[list[CeremonyState]]) -> list[CeremonyState]:
     """Return the single group in a list, or raise an error that shows the user how to select a request."""
     if len(groups) == 1:
         return groups[0]
+
     requests = [ceremony.request for group in groups for ceremony in group]
     reason = f"There are {len(groups)} competing requests for {ReleaseId.of(requests[0])}"
     next_step = "Cancel the wrong one, or select the right one, by adding its --request option."

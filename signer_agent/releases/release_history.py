@@ -38,13 +38,15 @@ def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
 
     Break-glass, vetoed, and revoked releases are skipped, because a comparison treats a baseline as reviewed.
     """
-    for last in last_releases(agent.history, request.product):
-        is_vetoed = bool(late_vetoes(last, agent.history, agent.state.policy))
-        is_fully_approved = last.action is Action.RELEASE and not is_vetoed
-        if last.version != request.version and is_fully_approved:
-            ceremony = load_ceremony(agent.history, last.digest)
-            if _validity_of(agent, ceremony) in (Validity.GOOD, Validity.AWAITS_WITNESS):
-                return ceremony
+    for earlier in last_releases(agent.history, request.product):
+        if late_vetoes(earlier, agent.history, agent.state.policy):
+            continue
+        if earlier.action is not Action.RELEASE or earlier.version == request.version:
+            continue
+
+        ceremony = load_ceremony(agent.history, earlier.digest)
+        if _validity_of(agent, ceremony) in (Validity.GOOD, Validity.AWAITS_WITNESS):
+            return ceremony
     return None
 
 
@@ -57,18 +59,17 @@ def is_first_release(agent: Agent, request: Request) -> bool:
     """
     history = agent.history
     product = request.product
-    released = (last.digest for last in last_releases(history, product))
-    if any(digest != request.digest for digest in released):
+    if any(released.digest != request.digest for released in last_releases(history, product)):
         return False
-    versions = {
-        ceremony.request.version for ceremony in find_ceremonies(history, index_keys.releases(product))
-    }
-    others = (ceremonies_of(history, product, version) for version in versions - {request.version})
-    return all(
-        ceremony.objectors or omitted_vetoes(ceremony.request, history)
-        for ceremonies in others
-        for ceremony in ceremonies
-    )
+
+    requested = find_ceremonies(history, index_keys.releases(product))
+    other_versions = {ceremony.request.version for ceremony in requested} - {request.version}
+    for version in other_versions:
+        for ceremony in ceremonies_of(history, product, version):
+            is_rejected = ceremony.objectors or omitted_vetoes(ceremony.request, history)
+            if not is_rejected:
+                return False
+    return True
 
 
 def approved_releases(history: LogHistory, release: ReleaseId) -> list[CeremonyState]:
@@ -82,15 +83,19 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
     Revoked versions and expired break-glass releases are excluded.
     """
     hashes = {subject.digest.sha256 for subject in request.artifacts}
-    sharing = {}
     labels = [index_keys.released_file(request.product, sha256) for sha256 in hashes]
-    for commit in _with_progress(commit for label in labels for commit in agent.history.find(label)):
+    commits = (commit for label in labels for commit in agent.history.find(label))
+
+    sharing = {}
+    for commit in _with_progress(commits):
         other = approved_request(agent.history, commit)
         shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes
-        if shared and other.version != request.version:
-            condition = _validity_of(agent, load_ceremony(agent.history, other.digest))
-            if condition not in (Validity.REVOKED, Validity.LAPSED):
-                sharing[other.version] = shared
+        if not shared or other.version == request.version:
+            continue
+
+        condition = _validity_of(agent, load_ceremony(agent.history, other.digest))
+        if condition not in (Validity.REVOKED, Validity.LAPSED):
+            sharing[other.version] = shared
     return sharing
 
 
@@ -98,14 +103,16 @@ def _validity_of(agent: Agent, ceremony: CeremonyState) -> Validity:
     return validity_of(ceremony, agent.state, agent.history, at=now()).condition
 
 
-def _with_progress(found: Iterable[StoredEntry]) -> Iterator[StoredEntry]:
+def _with_progress(commits: Iterable[StoredEntry]) -> Iterator[StoredEntry]:
     """Yield each entry once, oldest first, and show the progress."""
-    commits = sorted({commit.position: commit for commit in found}.items())
+    by_position = {commit.position: commit for commit in commits}
+    total = len(by_position)
+
     progress = count_meter("Checking other releases")
-    for done, (_, commit) in enumerate(commits):
-        progress(done, len(commits))
-        yield commit
-    progress(len(commits), len(commits))
+    for done, position in enumerate(sorted(by_position)):
+        progress(done, total)
+        yield by_position[position]
+    progress(total, total)
 
 
 def find_vetoed_versions(history: LogHistory, request: Request) -> set[str]:
@@ -130,5 +137,9 @@ def _is_released(history: LogHistory, product: str, sha256: bytes) -> bool:
 
 def version_numbers(version: str) -> tuple[int, ...]:
     """Return a version's leading numbers without trailing zeros. Suffixes are ignored, as schemes differ."""
-    found = re.match(r"[vV]?(\d+(?:\.\d+)*)", version)
-    return tuple(map(int, re.sub(r"(\.0+)+\Z", "", found[1]).split("."))) if found else ()
+    leading = re.match(r"[vV]?(\d+(?:\.\d+)*)", version)
+    if leading is None:
+        return ()
+
+    significant = re.sub(r"(\.0+)+\Z", "", leading[1])
+    return tuple(map(int, significant.split(".")))

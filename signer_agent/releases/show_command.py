@@ -40,12 +40,15 @@ def run(options: Options) -> int:
         record = context.record(options.release)
         stops = stops_of(context.agent, (request.digest for request in record.requests))
         stops += [veto.stored for veto in list_vetoes(context.agent.history, *options.release)]
+
         if context.as_json:
             report = examine_stops(context.agent, stops)
-            answer = {"record": plain(record), "current": context.agent.is_current}
-            answer["awaited_holders"] = plain(
-                [holder for step in record.next_steps for holder in step.holders]
-            )
+            holders = [holder for step in record.next_steps for holder in step.holders]
+            answer = {
+                "record": plain(record),
+                "current": context.agent.is_current,
+                "awaited_holders": plain(holders),
+            }
             print_json({**answer, **report.to_json(ExitCode.DONE)})
         else:
             remarks = list_remarks(record)

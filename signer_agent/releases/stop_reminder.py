@@ -86,12 +86,16 @@ def _known_before(agent: Agent, stops: Sequence[StoredEntry] | None, instant: da
     known = [stop for stop in known if stop.position < size]
 
     # A stop that the coordinator logged late is as old as its signature, unless it needed other signatures.
-    for digest, own in _read_own_stops(agent):
-        is_complete = own.completes_policy or own.kind not in (StopKind.REQUEST, StopKind.POLICY)
-        if is_complete and own.at < instant:
-            logged = find_effect(digest, agent.history)
-            if logged and logged.position >= size and (stops is None or logged in stops):
-                known.append(logged)
+    for digest, own_stop in _read_own_stops(agent):
+        is_complete = own_stop.completes_policy or own_stop.kind not in (StopKind.REQUEST, StopKind.POLICY)
+        if not is_complete or own_stop.at >= instant:
+            continue
+
+        logged = find_effect(digest, agent.history)
+        if logged is None or logged.position < size:
+            continue
+        if stops is None or logged in stops:
+            known.append(logged)
     return known
 
 
@@ -106,7 +110,8 @@ def _find_lacking(agent: Agent, stops: Sequence[StoredEntry]) -> set[str]:
     lagging = {behind.name for behind in state.stops.lagging if behind.position <= newest.position}
 
     lacking = set()
-    for cosigner in set(cosigners_of(policy).witnesses) & set(cosigners_of(state.policy).witnesses):
+    listed_then_and_now = set(cosigners_of(policy).witnesses) & set(cosigners_of(state.policy).witnesses)
+    for cosigner in listed_then_and_now:
         if cosigner.name in lagging or cosigner.key.id in state.blocked:
             lacking.add(witness_owner(cosigner.name))
 

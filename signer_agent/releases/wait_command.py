@@ -4,7 +4,7 @@
 import sys
 import time
 from argparse import ArgumentParser
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from math import inf
 from typing import Final
@@ -20,7 +20,7 @@ from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import Agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext, add_duration_option
-from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
+from signer_agent.releases.confirmations import StopReport, examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.releases.withheld_requests import check_nothing_opposed_is_withheld
 from signer_agent.replica.errors import explain, withheld_error
@@ -81,13 +81,16 @@ def run(options: Options) -> int:
         context = CommandContext(agent, options)
         end = time.monotonic() + max_seconds
         if options.release is None:
-            return _wait_until_confirmed(context, end)
+            report = _wait_until_confirmed(context, end)
+            return _report_confirmation(context, report)
         record = _wait_until_decided(context, options.release, end)
+
     if context.as_json:
         print_json({"record": plain(record)})
     else:
         draw_verdict(context.screen, record, context.viewer, list_remarks(record))
         draw_next_steps(context.screen, record, context.viewer)
+
     if record.late_vetoers:
         return ExitCode.REFUSED
     if record.verdict.state is ReleaseState.APPROVED:
@@ -96,85 +99,113 @@ def run(options: Options) -> int:
 
 
 def _wait_until_decided(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
-    seconds = 0.0
+    poll_seconds = 0.0
     while True:
-        _sync(context, end, seconds)
+        _sync(context, end, poll_seconds)
         record = context.record(release)
-        # A ratification can take days, and the emergency release is valid in the meantime.
-        has_open_request = any(
-            not (own.ratifies and record.verdict.ratify_by) for own in record.open_requests
-        )
-        is_open = record.verdict.state is ReleaseState.NEEDS_WITNESS or has_open_request
-        if not is_open or time.monotonic() >= end:
+        if _is_decided(record) or time.monotonic() >= end:
             return record
-        if not seconds and not context.as_json and sys.stdout.isatty():
+
+        is_first_poll = poll_seconds == 0
+        if is_first_poll and _shows_progress(context):
             draw_verdict(context.screen, record, context.viewer, list_remarks(record))
-        seconds = _MAX_RPC_SECONDS
+        poll_seconds = _MAX_RPC_SECONDS
 
 
-def _wait_until_confirmed(context: CommandContext, end: float) -> int:
+def _is_decided(record: ReleaseRecord) -> bool:
+    if record.verdict.state is ReleaseState.NEEDS_WITNESS:
+        return False
+
+    # A ratification can take days, and the emergency release is valid in the meantime.
+    return all(request.ratifies and record.verdict.ratify_by for request in record.open_requests)
+
+
+def _shows_progress(context: CommandContext) -> bool:
+    return not context.as_json and sys.stdout.isatty()
+
+
+def _wait_until_confirmed(context: CommandContext, end: float) -> StopReport:
+    """Poll until every stop is confirmed, a veto turns out to be too late, or the time ``end`` has come."""
     agent = context.agent
-    seconds = 0.0
+    poll_seconds = 0.0
     while True:
-        _sync(context, end, seconds)
+        _sync(context, end, poll_seconds)
+        is_first_poll = poll_seconds == 0
+        poll_seconds = _MAX_RECEIPT_SECONDS
+
+        # The user's own stops must be in the log, or its confirmation would say nothing about them.
         _check_outbox(agent)
-        own = list_own_stops(agent.home, agent.history)
-        seconds_left = end - time.monotonic()
-        proposed = (proposal.policy.digest for proposal in open_proposals(agent.pending_if_possible(), agent))
-        requested = (
-            digest
-            for digest, ceremony in agent.state.open_ceremonies.items()
-            if agent.is_open(ceremony.request)
-        )
-        if seconds_left > 0 and own.keys() & {*requested, *proposed}:
+        own_stops = list_own_stops(agent.home, agent.history)
+        has_time_left = time.monotonic() < end
+        proposals = open_proposals(agent.pending_if_possible(), agent)
+        proposed = (proposal.policy.digest for proposal in proposals)
+        if has_time_left and _is_collecting_signatures(agent, own_stops, proposed):
             agent.warn("Your hold, revocation, or policy is still collecting signatures.", Severity.WAITING)
-            seconds = _MAX_RECEIPT_SECONDS
             continue
-        _check_own_stops(agent, own)
+
+        for digest, remembered in own_stops.items():
+            _check_own_stop(agent, digest, remembered)
         check_nothing_opposed_is_withheld(agent)
+
         report = examine_stops(agent, newest_stops(agent))
         if report.is_confirmed or report.approved or time.monotonic() >= end:
-            break
-        if not seconds and not context.as_json and sys.stdout.isatty():
+            return report
+        if is_first_poll and _shows_progress(context):
             context.screen.say(Severity.WAITING, report.summary)
-        seconds = _MAX_RECEIPT_SECONDS
+
+
+def _is_collecting_signatures(
+    agent: Agent, own_stops: Mapping[str, OwnStop], proposed: Iterable[str]
+) -> bool:
+    """Return whether one of the user's stops is an open request, or one of the proposed policies."""
+    ceremonies = agent.state.open_ceremonies
+    requested = {digest for digest, ceremony in ceremonies.items() if agent.is_open(ceremony.request)}
+    return any(digest in own_stops for digest in requested.union(proposed))
+
+
+def _report_confirmation(context: CommandContext, report: StopReport) -> int:
+    """Print the result of ``wait --confirmed``, and return the exit code."""
     if report.is_confirmed:
         report = replace(report, subject="any rejection, hold, revocation, or policy in the current log")
-    exit_code = report.exit_code if report.is_confirmed or report.approved else ExitCode.WAITING
+    is_final = report.is_confirmed or report.approved
+    exit_code = report.exit_code if is_final else ExitCode.WAITING
+
     if context.as_json:
         print_json({"confirmed": report.is_confirmed, "unconfirmed": [], **report.to_json(exit_code)})
     else:
-        report.draw(context.screen, agent)
+        report.draw(context.screen, context.agent)
     return exit_code
 
 
 def _check_outbox(agent: Agent) -> None:
     """Raise an error if a statement is missing from the log, because the user may be waiting for it."""
-    for item in agent.outbox.unlogged():
-        remembered = find_own_stop(agent.home, item.statement.digest)
-        if remembered and isinstance(item.statement, Objection):  # This error says how to give it up.
-            _check_own_stops(agent, {item.statement.digest: remembered})
-        raise agent.explain_unsent(item, withheld_error())
+    unlogged = agent.outbox.unlogged()
+    if not unlogged:
+        return
+
+    oldest = unlogged[0]
+    remembered = find_own_stop(agent.home, oldest.statement.digest)
+    if remembered and isinstance(oldest.statement, Objection):  # This error says how to give it up.
+        _check_own_stop(agent, oldest.statement.digest, remembered)
+    raise agent.explain_unsent(oldest, withheld_error())
 
 
-def _check_own_stops(agent: Agent, own: Mapping[str, OwnStop]) -> None:
+def _check_own_stop(agent: Agent, digest: str, remembered: OwnStop) -> None:
     """Raise an error if a stop that the user has signed is not in effect."""
-    for digest, remembered in own.items():
-        stop = find_effect(digest, agent.history)
-        if stop is None:
-            reason = "has not taken effect"
-            advice = "If it lacks no signature, tell your colleagues directly."
-        elif release := find_overtaken_veto(agent, [stop]):
-            revoke = agent.home.command(f"revoke {release} --reason TEXT")
-            reason = "came too late"
-            advice = f'To stop the release, run "{revoke}".'
-        else:
-            continue
-        next_step = f"{advice} If you no longer want to stop it, run:"
-        command = forget_command(agent.home, digest)
-        raise UserFacingError(
-            "log.withheld", f"Your {remembered.describe()} {reason}", next_step, command=command
-        )
+    stop = find_effect(digest, agent.history)
+    if stop is None:
+        problem = "has not taken effect"
+        advice = "If it lacks no signature, tell your colleagues directly."
+    elif release := find_overtaken_veto(agent, [stop]):
+        revoke = agent.home.command(f"revoke {release} --reason TEXT")
+        problem = "came too late"
+        advice = f'To stop the release, run "{revoke}".'
+    else:
+        return
+
+    reason = f"Your {remembered.describe()} {problem}"
+    next_step = f"{advice} If you no longer want to stop it, run:"
+    raise UserFacingError("log.withheld", reason, next_step, command=forget_command(agent.home, digest))
 
 
 def _sync(context: CommandContext, end: float, seconds: float) -> None:
@@ -185,8 +216,9 @@ def _sync(context: CommandContext, end: float, seconds: float) -> None:
     """
     time.sleep(_PAUSE_SECONDS if seconds else 0)
     while True:
+        seconds_left = max(0, end - time.monotonic())
         try:
-            context.agent.sync(wait_seconds=max(0, min(seconds, end - time.monotonic())))
+            context.agent.sync(wait_seconds=min(seconds, seconds_left))
         except QuorumsealError as error:
             if not error.code.startswith(_TRANSIENT_ERRORS) or time.monotonic() >= end:
                 raise

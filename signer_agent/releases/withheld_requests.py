@@ -34,12 +34,11 @@ def announce_withheld_requests(agent: Agent, release: ReleaseId) -> list[Request
 def check_nothing_opposed_is_withheld(agent: Agent) -> None:
     """Raise an error if the log lacks a request of this agent for something that its owner objected to."""
     for request in list_unlogged_requests(agent.home, agent.state, agent.history, at=now()):
-        stops = (stop for _, stop in read_stops(agent.home))
-        if any(stop.kind is not StopKind.VETO and stop.opposes(request) for stop in stops):
+        stops_except_vetoes = (stop for _, stop in read_stops(agent.home) if stop.kind is not StopKind.VETO)
+        if any(stop.opposes(request) for stop in stops_except_vetoes):
             file = shell_quote(str(request_file(agent.home, request.digest)))
-            agent.warn(
-                "To ignore the following request, if approving it would do no harm:", command=f"rm {file}"
-            )
+            label = "To ignore the following request, if approving it would do no harm:"
+            agent.warn(label, command=f"rm {file}")
             raise withheld_request_error(agent, request)
 
 
