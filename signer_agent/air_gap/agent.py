@@ -51,6 +51,7 @@ class AirGappedAgent(Agent):
             for proof in self._files.read_split_view_proofs():
                 with suppress(ProofError):  # An export also contains the proofs about earlier logs.
                     record_split_view(self.replica, proof)
+
         self.check_may_sign()
 
     def _report_last_checkpoint(self) -> None:

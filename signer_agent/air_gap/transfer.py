@@ -16,6 +16,7 @@ from quorumseal.kernel.entries import EntryType, read_body, read_entry
 from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.escalation import find_regular
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.statement_checks import is_logged, read_statement
 from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
@@ -63,16 +64,28 @@ def write_log_export(agent: Agent, path: str) -> None:
     If the replica cannot be updated, this function exports its current contents, and the agent records the
     error as described in ``Agent.sync_if_possible``.
     """
-    state = None if _is_initial_setup(agent) else agent.sync_if_possible()
-    for ceremony in state.open_ceremonies.values() if state else ():
-        for statement in (ceremony.request, *(decision.decision for decision in ceremony.decisions)):
-            agent.attachments(attachments_of(statement))
-    if state is not None and agent.sync_error is None:
-        stored = agent.replica.attachments.digests()
-        agent.attachments(set(_text_attachment_digests(agent.history)).difference(stored))
+    state = None
+    if not _is_initial_setup(agent):
+        state = agent.sync_if_possible()
+        _cache_attachments(agent, state)
+
     pending = agent.pending_if_possible()
     enrollments = (SignedItem(envelope=envelope, is_enrollment=True) for envelope in pending.enrollments)
-    write_transfer_file(path, chain(agent.copy() if state else (), pending.proposals, enrollments))
+    log_items = agent.copy() if state else ()
+    write_transfer_file(path, chain(log_items, pending.proposals, enrollments))
+
+
+def _cache_attachments(agent: Agent, state: LogState) -> None:
+    """Download what an export includes: all attachments of open requests, and the texts of the whole log."""
+    for ceremony in state.open_ceremonies.values():
+        agent.attachments(attachments_of(ceremony.request))
+        for signed in ceremony.decisions:
+            agent.attachments(attachments_of(signed.decision))
+
+    if agent.sync_error is None:
+        stored = agent.replica.attachments.digests()
+        wanted = set(_text_attachment_digests(agent.history))
+        agent.attachments(wanted.difference(stored))
 
 
 def _text_attachment_digests(replica: Replica) -> Iterator[str]:
@@ -82,13 +95,17 @@ def _text_attachment_digests(replica: Replica) -> Iterator[str]:
     """
     for log in replica.logs():
         for entry in map(read_entry, replica.entries(log, 0, log.size)):
-            if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
-                with suppress(QuorumsealError):  # A note entry does not have to contain a valid statement.
-                    statement = read_statement(read_body(entry, Envelope).payload)
-                    if isinstance(statement, Request):
-                        yield from filter(None, [require_readable(request_notes(statement)).reason])
-                    else:
-                        yield from attachments_of(statement)
+            if entry.type not in (EntryType.STATEMENT, EntryType.NOTE):
+                continue
+
+            with suppress(QuorumsealError):  # A note entry does not have to contain a valid statement.
+                statement = read_statement(read_body(entry, Envelope).payload)
+                if isinstance(statement, Request):
+                    notes = require_readable(request_notes(statement))
+                    if notes.reason:
+                        yield notes.reason
+                else:
+                    yield from attachments_of(statement)
 
 
 def submit_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
@@ -98,15 +115,25 @@ def submit_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
         sync()
     finally:
         # Read the whole file before sending anything, because a damaged or unsent part could be a rejection.
-        for item, _ in _read_submittable(path):
-            if isinstance(item, Proposal):
-                remember_stop(agent.home, item.policy.digest, OwnStop(kind=StopKind.POLICY))
-            elif isinstance(item, SignedItem) and not item.is_enrollment:
-                with suppress(QuorumsealError):  # The result reports an unreadable statement.
-                    remember_statement(agent.home, read_statement(item.envelope.payload), agent.history)
-    sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_submittable(path)]
+        _remember_stops(agent, path)
+
+    sent = []
+    for item, attachments in _read_submittable(path):
+        error = _send(agent, item, attachments)
+        sent.append((item, error))
+
     sync()
     return [_result_of(agent, item, error) for item, error in sent]
+
+
+def _remember_stops(agent: Agent, path: str) -> None:
+    """Record each stop in a transfer file as one of this agent's own."""
+    for item, _ in _read_submittable(path):
+        if isinstance(item, Proposal):
+            remember_stop(agent.home, item.policy.digest, OwnStop(kind=StopKind.POLICY))
+        elif isinstance(item, SignedItem) and not item.is_enrollment:
+            with suppress(QuorumsealError):  # The result reports an unreadable statement.
+                remember_statement(agent.home, read_statement(item.envelope.payload), agent.history)
 
 
 def _read_submittable(path: str) -> Iterator[tuple[_Submittable, list[Attachment]]]:
@@ -148,10 +175,12 @@ def _result_of(agent: Agent, item: _Submittable, error: QuorumsealError | None) 
         return SubmissionResult(what="a proposal", error=error, policy=item.policy.digest)
     if item.is_enrollment:
         return SubmissionResult(what="a new key", error=error)
+
     try:
         statement = read_statement(item.envelope.payload)
     except QuorumsealError as unreadable:
         return SubmissionResult(what="a statement", error=unreadable)
+
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
     if is_logged(item.envelope, agent.history):
         return SubmissionResult(what=what, statement=statement)
@@ -162,7 +191,12 @@ def _result_of(agent: Agent, item: _Submittable, error: QuorumsealError | None) 
 
 def _is_unneeded_emergency(agent: Agent, statement: Statement) -> bool:
     """Return whether a statement requests or approves an emergency whose regular request is approved."""
-    if isinstance(statement, Approval) and (ceremony := agent.history.find_ceremony(statement.request)):
-        statement = ceremony.request
-    regular = find_regular(statement, agent.history) if isinstance(statement, Request) else None
+    if isinstance(statement, Approval):
+        ceremony = agent.history.find_ceremony(statement.request)
+        if ceremony is not None:
+            statement = ceremony.request
+    if not isinstance(statement, Request):
+        return False
+
+    regular = find_regular(statement, agent.history)
     return regular is not None and regular.is_committed

@@ -21,6 +21,7 @@ from quorumseal.rpc.transport import ArtifactChunk, LogPage, PendingPolicyChange
 from quorumseal.rules.proposal_document import Proposal
 from quorumseal.statements.attachments import Attachment
 from quorumseal.terminal.untrusted_text import shell_quote
+from signer_agent.replica.attachments import select_attachments
 
 
 class OfflineTransport:
@@ -40,6 +41,7 @@ class OfflineTransport:
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         if wait_seconds:
             raise _needs_network("Waiting")
+
         if (origin, start) != self._expected:
             self._pages = self._read_pages_after(origin, start)
         page = next(self._pages, LogPage(origin="", start=0, entries=(), is_last=True))
@@ -48,17 +50,25 @@ class OfflineTransport:
 
     def _read_pages_after(self, origin: str | None, start: int) -> Iterator[LogPage]:
         pages = (item for item in self._read() if isinstance(item, LogPage))
+        if not origin:
+            yield from pages
+            return
+
+        # Skip the entries that the reader has, but hash them, so that the first page can state its frontier.
         tree = Frontier()
-        for page in pages if origin else ():
+        for page in pages:
             if page.origin != origin:
                 if page.is_last:  # The file does not contain the requested log.
                     yield replace(page, start=page.end, entries=())
                 continue
-            known = page.entries[: max(start - tree.size, 0)]
-            tree, _ = tree.extend(map(leaf_hash, known))
-            if len(known) < len(page.entries) or page.checkpoint:
-                yield replace(page, start=tree.size, entries=page.entries[len(known) :], frontier=tree.nodes)
+
+            known_count = max(start - tree.size, 0)
+            tree, _ = tree.extend(map(leaf_hash, page.entries[:known_count]))
+            new_entries = page.entries[known_count:]
+            if new_entries or page.checkpoint:
+                yield replace(page, start=tree.size, entries=new_entries, frontier=tree.nodes)
                 break
+
         yield from pages
 
     def read_split_view_proofs(self) -> Iterator[SplitViewProof]:
@@ -67,13 +77,17 @@ class OfflineTransport:
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         attachments = (item for item in self._read() if isinstance(item, Attachment))
-        return {digest: attachment for attachment in attachments if (digest := attachment.digest) in digests}
+        return select_attachments(attachments, digests)
 
     def get_pending(self) -> PendingPolicyChanges:
-        items = [item for item in self._read() if isinstance(item, Proposal | SignedItem)]
-        proposals = tuple(item for item in items if isinstance(item, Proposal))
-        enrollments = (item.envelope for item in items if isinstance(item, SignedItem) and item.is_enrollment)
-        return PendingPolicyChanges(proposals=proposals, enrollments=tuple(enrollments), invited=())
+        proposals = []
+        enrollments = []
+        for item in self._read():
+            if isinstance(item, Proposal):
+                proposals.append(item)
+            elif isinstance(item, SignedItem) and item.is_enrollment:
+                enrollments.append(item.envelope)
+        return PendingPolicyChanges(proposals=tuple(proposals), enrollments=tuple(enrollments), invited=())
 
     def get_published(self, request: str | None) -> PublishedRelease:
         raise _needs_network("Downloading the status file" if request is None else "Downloading a bundle")
@@ -121,8 +135,11 @@ class OfflineTransport:
         if self.out is None:
             reason = "Nothing was signed, because --from requires an output file for the signature"
             raise UserFacingError("usage.arguments", reason, "Add --out signed.transfer to the command.")
+        if not os.path.lexists(self.out):
+            return self.out, []
+
         items: list[Item] = []
-        for item in read_transfer_file(self.out) if os.path.lexists(self.out) else ():
+        for item in read_transfer_file(self.out):
             if isinstance(item, LogPage):
                 reason = f"Cannot write to {shell_quote(self.out)} because it is a log export"
                 raise UserFacingError("usage.arguments", reason, "Specify a different file with --out.")
