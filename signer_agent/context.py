@@ -65,7 +65,8 @@ class AgentContext:
 
     def synced_log(self) -> tuple[LogState, LogHistory]:
         """Update the agent's replica, and return its state and history."""
-        return self._agent.sync(), self._agent.history
+        state = self._agent.sync()
+        return state, self._agent.history
 
     def stored_log(self) -> tuple[LogState, LogHistory]:
         """Return the state and history in the agent's replica, without contacting the coordinator."""
