@@ -148,6 +148,7 @@ nav:
       - docs/explanation/alternatives.md
       - docs/explanation/performance.md
   - Project:
+      - ARCHITECTURE.md
       - CONTRIBUTING.md
       - docs/project/writing.md
       - SECURITY.md

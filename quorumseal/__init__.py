@@ -7,7 +7,7 @@ To verify a release from a Python program, call ``quorumseal.verify()`` and catc
 The subpackages form layers, and the lowest layers do no input or output. ``proofs`` implements strict JSON,
 signatures, and transparency log proofs, and ``kernel`` uses them to verify a release offline. ``statements``
 defines what else people sign, ``replay`` derives the state from the log, ``rules`` decides which entries the
-coordinator appends, and ``record`` summarizes the history of a release. CONTRIBUTING.md describes every
+coordinator appends, and ``record`` summarizes the history of a release. ARCHITECTURE.md describes every
 directory.
 """
 
