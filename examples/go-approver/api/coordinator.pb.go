@@ -2752,7 +2752,9 @@ type ReleaseRecord_Verdict struct {
 	// One of "waiting", "needs-witness" (the quorum is complete), "approved", "rejected", "expired",
 	// "cancelled", "held", "revoked", or "lapsed" (a break-glass approval expired).
 	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
-	// The detailed validity of the release, such as "revoked-key". It is set once the release is approved.
+	// The detailed validity, which is set once the release is approved: "good", "provisional" (a valid
+	// break-glass release), "awaits-witness", "held", "lapsed", "unwitnessed" (it can no longer get its
+	// cosignatures), "revoked-key", "unlisted" (a new log did not inherit it), or "revoked".
 	Validity *string `protobuf:"bytes,2,opt,name=validity,proto3,oneof" json:"validity,omitempty"`
 	// Whether this is a break-glass (emergency) release.
 	BreakGlass bool `protobuf:"varint,3,opt,name=break_glass,json=breakGlass,proto3" json:"break_glass,omitempty"`
@@ -3685,8 +3687,11 @@ type ReleaseRecord_Delivery struct {
 	// One of "pending", "delivering", "delivered", "failed" (the publisher will try again), "refused",
 	// "needs-publish", "paused", "skipped", "withdrawing", "withdrawn", or "not-withdrawn".
 	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	// Why the release has not been delivered, such as "manual", "attempts", "window", or "vetoed" (the
-	// version was vetoed after this approval, so the delivery is paused).
+	// Why the release has not been delivered. A pending delivery waits for its "veto-window" or "witness". A
+	// skipped one has "revoked", "too-old", "break-glass", "no-files", "new-target", or "called-off". A paused
+	// one has "vetoed" (after this approval), "held", "invalid", "blocked-key", "stop-requested",
+	// "policy-expired", "demo", or "file-names". One that needs a go-ahead has "refused", "attempts", "manual",
+	// "policy-changed", or "window".
 	Reason *string `protobuf:"bytes,5,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
 	// The date of the latest receipt, or the time of the approval if there is no receipt.
 	At            *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`

@@ -1389,7 +1389,10 @@ class ReleaseRecord(_message.Message):
         "cancelled", "held", "revoked", or "lapsed" (a break-glass approval expired).
         """
         validity: _builtins.str
-        """The detailed validity of the release, such as "revoked-key". It is set once the release is approved."""
+        """The detailed validity, which is set once the release is approved: "good", "provisional" (a valid
+        break-glass release), "awaits-witness", "held", "lapsed", "unwitnessed" (it can no longer get its
+        cosignatures), "revoked-key", "unlisted" (a new log did not inherit it), or "revoked".
+        """
         break_glass: _builtins.bool
         """Whether this is a break-glass (emergency) release."""
         critical_count: _builtins.int
@@ -1895,8 +1898,11 @@ class ReleaseRecord(_message.Message):
         "needs-publish", "paused", "skipped", "withdrawing", "withdrawn", or "not-withdrawn".
         """
         reason: _builtins.str
-        """Why the release has not been delivered, such as "manual", "attempts", "window", or "vetoed" (the
-        version was vetoed after this approval, so the delivery is paused).
+        """Why the release has not been delivered. A pending delivery waits for its "veto-window" or "witness". A
+        skipped one has "revoked", "too-old", "break-glass", "no-files", "new-target", or "called-off". A paused
+        one has "vetoed" (after this approval), "held", "invalid", "blocked-key", "stop-requested",
+        "policy-expired", "demo", or "file-names". One that needs a go-ahead has "refused", "attempts", "manual",
+        "policy-changed", or "window".
         """
         @_builtins.property
         def at(self) -> _timestamp_pb2.Timestamp:
