@@ -3,7 +3,6 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from functools import reduce
 
 from quorumseal.errors import require
 from quorumseal.frozen import Frozen
@@ -39,9 +38,11 @@ def commit_ceremony(ceremony: Ceremony, entry: Entry) -> Commit:
     """Verify that an entry commits the ceremony, and that the ceremony's decisions approve its request."""
     require(entry.type is EntryType.COMMIT, "ceremony.chain")
     check_continues(ceremony, entry)
+
     # The expiry of a break-glass release or hold is calculated from the request's date, so a postdated
     # request would extend it (C1). Witnesses check the commit's date against their own clocks.
     require(ceremony.request.signed_at <= entry.at + MAX_CLOCK_SKEW, "statement.time")
+
     check_approved(count(ceremony, ceremony.policy))
     return Commit(ceremony=ceremony, entry=entry)
 
@@ -49,4 +50,8 @@ def commit_ceremony(ceremony: Ceremony, entry: Entry) -> Commit:
 def read_commit(policy: Policy, entries: Sequence[Entry]) -> Commit:
     """Verify a whole ceremony, from its request to its commit."""
     request, *decisions, commit = entries
-    return commit_ceremony(reduce(add_decision, decisions, open_ceremony(policy, request)), commit)
+
+    ceremony = open_ceremony(policy, request)
+    for decision in decisions:
+        ceremony = add_decision(ceremony, decision)
+    return commit_ceremony(ceremony, commit)

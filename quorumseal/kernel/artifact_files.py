@@ -41,6 +41,7 @@ def match_files(request: Request, files: Sequence[ArtifactFile], *, renamed: boo
     release = f"{request.product} {request.version}"
     artifacts = {subject.name: subject for subject in request.artifacts if subject.uri is None}
     require(bool(files), "artifact.missing", release=release, names=tuple(artifacts))
+
     matched = tuple(_match(file, artifacts, release, renamed=renamed) for file in files)
     if any(file.in_directory for file in files):
         missing = tuple(sorted(artifacts.keys() - {subject.name for subject in matched}))
@@ -54,23 +55,27 @@ def without_browser_marks(path: str) -> str:
 
 
 def _match(file: ArtifactFile, artifacts: Mapping[str, Subject], release: str, *, renamed: bool) -> Subject:
-    if file.in_directory:
-        by_name = artifacts.get(file.path)
-    else:
-        by_name = _find_by_path(file.path, artifacts) or _find_by_path(
-            without_browser_marks(file.path), artifacts
-        )
+    by_name = _find_by_name(file, artifacts)
     if by_name is not None:
-        hashes = {"approved": by_name.digest.sha256.hex(), "found": file.sha256.hex()}
-        require(
-            by_name.digest.sha256 == file.sha256, "artifact.other", release=release, path=file.path, **hashes
-        )
+        approved = by_name.digest.sha256
+        hashes = {"approved": approved.hex(), "found": file.sha256.hex()}
+        require(approved == file.sha256, "artifact.other", release=release, path=file.path, **hashes)
         return by_name
+
     by_hash = next((subject for subject in artifacts.values() if subject.digest.sha256 == file.sha256), None)
     if by_hash is None:
         raise QuorumsealError("artifact.other", release=release, path=file.path, found=file.sha256.hex())
     require(renamed, "artifact.renamed", release=release, path=file.path, name=by_hash.name)
     return by_hash
+
+
+def _find_by_name(file: ArtifactFile, artifacts: Mapping[str, Subject]) -> Subject | None:
+    """Return the artifact that a file is named after. A file in a directory must have the exact name."""
+    if file.in_directory:
+        return artifacts.get(file.path)
+    if subject := _find_by_path(file.path, artifacts):
+        return subject
+    return _find_by_path(without_browser_marks(file.path), artifacts)
 
 
 def _find_by_path(path: str, artifacts: Mapping[str, Subject]) -> Subject | None:
@@ -81,7 +86,9 @@ def _find_by_path(path: str, artifacts: Mapping[str, Subject]) -> Subject | None
     """
     parts = path.split("/")
     for start in range(len(parts)):
-        if (suffix := "/".join(parts[start:])) in artifacts:
+        suffix = "/".join(parts[start:])
+        if suffix in artifacts:
             return artifacts[suffix]
+
     same_base_name = [subject for name, subject in artifacts.items() if name.rpartition("/")[2] == parts[-1]]
     return same_base_name[0] if len(same_base_name) == 1 else None

@@ -81,6 +81,7 @@ def read_file(data: bytes, kind: type[_Document], *, allow_noncanonical: bool = 
     require(_find_type_field(value, "_type") == kind.TYPE, "format.unknown")
     if not allow_noncanonical:
         check_canonical(value, data)
+
     fields = FieldReader(value)
     fields.text("_type")
     document = kind.read(fields)
@@ -109,18 +110,18 @@ def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Seque
         subjects: The accepted document types, each mapped to its required subjects (specification rule D).
     """
     value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
-    kind = next(
-        (option for option in subjects if _find_type_field(value, "predicateType") == option.TYPE), None
-    )
+    predicate_type = _find_type_field(value, "predicateType")
+    kind = next((accepted for accepted in subjects if predicate_type == accepted.TYPE), None)
     if kind is None or _find_type_field(value, "_type") != IN_TOTO:
         raise QuorumsealError("format.unknown")
     check_canonical(value, payload)
+
     fields = FieldReader(value)
     fields.text("_type")
     fields.text("predicateType")
-    require(
-        fields.value("subject") == [subject.to_json() for subject in subjects[kind]], "statement.subjects"
-    )
+    required_subjects = [subject.to_json() for subject in subjects[kind]]
+    require(fields.value("subject") == required_subjects, "statement.subjects")
+
     predicate = kind.read(fields.object("predicate"), digest=digest_of(payload))
     fields.require_all_read()
     return predicate

@@ -59,29 +59,37 @@ def check_witnessed(
             The code is ``format.unknown`` instead if a later version might accept the proofs (rule U).
     """
     log_key = load_note_key(log.key)
-    leaf = leaf_hash(entry.data)
     if log_key is None:
         raise QuorumsealError("format.unknown" if log.key.is_unknown else "log.proof")
+
     witnesses = [witness for witness in log.witnesses if witness.key.id not in void]
     cosigners = [Cosigner(witness.name, key) for witness in witnesses if (key := load_note_key(witness.key))]
 
+    leaf = leaf_hash(entry.data)
     earliest: dict[Cosigner, datetime] = {}
     for proof in proofs:
         checkpoint = open_checkpoint(proof.checkpoint, log.origin, [log_key])
         verify_inclusion(leaf, proof.index, checkpoint.size, proof.inclusion, checkpoint.root)
-        for found in read_cosignatures(proof.checkpoint, cosigners):
-            earliest[found.cosigner] = min(found.at, earliest.get(found.cosigner, found.at))
+        for cosignature in read_cosignatures(proof.checkpoint, cosigners):
+            earliest_so_far = earliest.get(cosignature.cosigner, cosignature.at)
+            earliest[cosignature.cosigner] = min(cosignature.at, earliest_so_far)
 
-    def reached_at(times: Iterable[datetime]) -> datetime | None:
-        counted = sorted(times)[: log.threshold]
-        return max(entry.at, *counted) if len(counted) == log.threshold else None
-
-    if (at := reached_at(earliest.values())) is None:
+    at = _threshold_reached_at(entry, earliest.values(), log.threshold)
+    if at is None:
         require(not any(witness.key.is_unknown for witness in witnesses), "format.unknown")
         raise QuorumsealError("log.witnesses", found=len(earliest), threshold=log.threshold)
-    return WitnessedTimes(
-        at, reached_at(time for cosigner, time in earliest.items() if cosigner.key.is_hybrid)
-    )
+
+    hybrid_times = [time for cosigner, time in earliest.items() if cosigner.key.is_hybrid]
+    post_quantum_at = _threshold_reached_at(entry, hybrid_times, log.threshold)
+    return WitnessedTimes(at, post_quantum_at)
+
+
+def _threshold_reached_at(entry: Entry, times: Iterable[datetime], threshold: int) -> datetime | None:
+    """Return when enough witnesses had cosigned, but no earlier than the entry, or None if too few did."""
+    counted = sorted(times)[:threshold]
+    if len(counted) != threshold:
+        return None
+    return max(entry.at, *counted)
 
 
 def load_note_key(key: Key) -> PublicKey | None:

@@ -44,9 +44,12 @@ def fill_seats(quorum: Sequence[RoleRequirement], roles_of: Mapping[str, Set[str
         for name in names:
             if role not in roles_of[name]:
                 continue
-            if name not in seated or (seated[name] not in tried and seat_one_more(seated[name], tried)):
-                seated[name] = role
-                return True
+            if name in seated:
+                current_role = seated[name]
+                if current_role in tried or not seat_one_more(current_role, tried):
+                    continue  # Nobody else can take over this signer's seat.
+            seated[name] = role
+            return True
         return False
 
     for requirement in quorum:

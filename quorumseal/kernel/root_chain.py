@@ -51,12 +51,14 @@ def open_chain(signed: SignedPolicy, pinned: str) -> tuple[Policy, bool]:
     position = digests.index(pinned)
     root = read_payload(signed.roots[position].payload, Root)
 
-    # Roots before the pinned root are authenticated by digests, and later roots by signatures (P1).
+    # Roots before the pinned root are authenticated by digests (P1).
     later = root
-    is_post_quantum = True
     for envelope in reversed(signed.roots[:position]):
         require(later.previous == digest_of(envelope.payload), "root.chain")
         later = read_payload(envelope.payload, Root)
+
+    # Each root after the pinned root must be signed by a quorum of its predecessor (P1).
+    is_post_quantum = True
     for envelope in signed.roots[position + 1 :]:
         is_post_quantum &= _check_signed_by(root, envelope)
         earlier = root
@@ -79,7 +81,9 @@ def _check_signed_by(root: Root, envelope: Envelope) -> bool:
     if not _is_quorum(root, signed):
         root.check_schemes_known(envelope)
         raise QuorumsealError("root.quorum")
-    return _is_quorum(root, (listed for listed in signed if listed.key.is_hybrid))
+
+    hybrid_keys = [listed for listed in signed if listed.key.is_hybrid]
+    return _is_quorum(root, hybrid_keys)
 
 
 def _is_quorum(root: Root, signed: Iterable[ListedKey]) -> bool:

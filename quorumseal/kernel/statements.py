@@ -55,8 +55,10 @@ class Request(Statement, kw_only=True):
     def check(self) -> None:
         require(self.signed_at < self.expires <= self.signed_at + MAX_OPEN_TIME, "format.malformed")
         require(are_distinct(artifact.name for artifact in self.artifacts), "format.malformed")
-        require(bool(self.artifacts) or not self.action.releases, "format.malformed")
-        require(not self.lifts or self.action is Action.RELEASE, "format.malformed")
+        if self.action.releases:
+            require(bool(self.artifacts), "format.malformed")
+        if self.lifts:
+            require(self.action is Action.RELEASE, "format.malformed")
 
 
 class Decision(Statement, kw_only=True):

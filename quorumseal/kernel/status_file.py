@@ -92,19 +92,25 @@ class VerifiedStatus(Frozen):
 
 def open_status(data: bytes, trust: TrustFile) -> VerifiedStatus:
     """Verify a status file against the trust file's pinned root, without checking the file's age."""
-    # The log's key must have signed the status, and witnesses must have cosigned its outcomes' hash (S1).
     file = read_file(data, StatusFile)
     policy, is_chain_post_quantum = open_chain(file.signed, trust.root)
+
+    # The log's key must have signed the status (S1).
     require(not policy.log.key.is_unknown, "format.unknown")  # U
-    require(len(file.status.signatures) == 1 and policy.log.key.has_signed(file.status), "status.signature")
+    require(len(file.status.signatures) == 1, "status.signature")
+    require(policy.log.key.has_signed(file.status), "status.signature")
     status = read_payload(file.status.payload, Status)
+
+    # Witnesses must have cosigned the hash of its outcomes (S1).
     heads = heads_of(status.outcomes)
-    require(status.entry.policy == policy.digest and status.entry.records_head(heads[-1]), "status.invalid")
+    require(status.entry.policy == policy.digest, "status.invalid")
+    require(status.entry.records_head(heads[-1]), "status.invalid")
     require(policy.seen in heads, "status.invalid")
     witnessed = check_witnessed(status.entry, status.proofs, policy.log)
 
     # Each recent ceremony must be approved under the status's policy (S3).
     recent = [read_commit(policy, ceremony.entries).outcome for ceremony in status.recent]
+
     return VerifiedStatus(
         policy=policy,
         roots=file.signed.root_digests,
@@ -140,12 +146,20 @@ def merge_statuses(statuses: Sequence[VerifiedStatus]) -> VerifiedStatus:
             view).
     """
     newest = max(statuses, key=_recency)
-    require(all(map(newest.follows, statuses)), "policy.fork")
-    current = (status for status in statuses if status.policy.digest == newest.policy.digest)
-    require(all(verified_status.heads[-1] in newest.heads for verified_status in current), "log.fork")
-    return replace(newest, revocations=newest.revocations.union(*(status.revocations for status in statuses)))
+    require(all(newest.follows(status) for status in statuses), "policy.fork")
+
+    under_newest_policy = [status for status in statuses if status.policy.digest == newest.policy.digest]
+    require(all(status.heads[-1] in newest.heads for status in under_newest_policy), "log.fork")
+
+    revocations = newest.revocations.union(*(status.revocations for status in statuses))
+    return replace(newest, revocations=revocations)
 
 
 def _recency(status: VerifiedStatus) -> tuple[int, int, datetime, datetime, bool]:
-    lengths = len(status.policy.lineage), len(status.commits)
-    return *lengths, status.as_of, status.signed_at, status.is_post_quantum
+    return (
+        len(status.policy.lineage),
+        len(status.commits),
+        status.as_of,
+        status.signed_at,
+        status.is_post_quantum,
+    )

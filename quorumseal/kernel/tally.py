@@ -13,6 +13,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action, Policy, Rule
 from quorumseal.kernel.quorum import RoleRequirement, count_seats, fill_seats
+from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection
 
 MIN_NON_PASSKEY_APPROVERS: Final = 2
@@ -73,38 +74,34 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
         return Tally(request_is_valid=False)
 
     # Collect the signers who rejected the request, and the roles in which they did so (C3).
-    rejected: dict[str, set[str]] = defaultdict(set)
-    for signed_decision in ceremony.decisions:
-        if isinstance(rejection := signed_decision.decision, Rejection):
-            rejected[rejection.signer] |= rejection.roles & policy.roles_held(
-                rejection.signer, signed_decision.key
-            )
+    rejected = _roles_of_rejections(ceremony, policy)
 
     # Exclude those signers, ineligible machine signers, and usually the requesters (C4).
-    excluded = {*rejected, *_machines_without_seat(policy, rule)}
+    excluded = set(rejected) | _machines_without_seat(policy, rule)
     if not rule.requester_counts:
         excluded |= request.requesters
 
     # Determine the roles in which each remaining approval counts (C5, C6).
-    own, by_passkey = _roles_of_approvals(ceremony, policy, rule, excluded, void)
+    by_local_key, by_passkey = _roles_of_approvals(ceremony, policy, rule, excluded, void)
     persons = policy.persons | {_EXTRA_APPROVER}
+    approving = _add_passkeys(by_local_key, by_passkey, persons, rule)
 
     # Assign distinct signers to the seats (C7).
-    seated = fill_seats(rule.quorum, _add_passkeys(own, by_passkey, persons, rule))
-    decided = excluded | {decision.decision.signer for decision in ceremony.decisions}
-    can_sign = [signer for signer in policy.signers if signer.keys]
-    if rule.action is Action.BREAK_GLASS:
-        can_sign = [signer for signer in can_sign if not all(key.is_passkey for key in signer.keys)]
+    seated = fill_seats(rule.quorum, approving)
+    undecided = _undecided_signers(ceremony, policy, excluded)
 
     def seats_of(requirement: RoleRequirement) -> RoleTally:
-        one_more = _add_passkeys({**own, _EXTRA_APPROVER: {requirement.role}}, by_passkey, persons, rule)
-        has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
-        members = (signer.name for signer in can_sign if requirement.role in signer.roles)
+        # A role awaits its members only if one more approval in that role would fill another seat.
+        with_extra = {**by_local_key, _EXTRA_APPROVER: {requirement.role}}
+        seated_with_extra = fill_seats(rule.quorum, _add_passkeys(with_extra, by_passkey, persons, rule))
+        has_room = len(seated_with_extra) > len(seated)
+
+        members = {signer.name for signer in undecided if requirement.role in signer.roles}
         return RoleTally(
             role=requirement.role,
             threshold=requirement.threshold,
             signers=_sorted(name for name, role in seated.items() if role == requirement.role),
-            awaited=_sorted({*members} - decided) if has_room else (),
+            awaited=_sorted(members) if has_room else (),
         )
 
     return Tally(
@@ -112,7 +109,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
         canceled_by=_sorted(request.requesters & rejected.keys()),
         vetoed_by=_sorted(name for name, roles in rejected.items() if roles & rule.veto),
         seats=tuple(map(seats_of, rule.quorum)),
-        by_passkey=frozenset(name for name, role in seated.items() if role not in own.get(name, ())),
+        by_passkey=frozenset(name for name, role in seated.items() if role not in by_local_key.get(name, ())),
     )
 
 
@@ -132,9 +129,30 @@ def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
     request = ceremony.request
     if not policy.roles_held(request.signer, ceremony.request_key) & rule.requesters:
         return False
+
     if request.signer in policy.persons:
         return request.on_behalf_of is None and request.waivers <= rule.waivable
     return request.on_behalf_of in policy.persons and not request.waivers and not request.lifts
+
+
+def _roles_of_rejections(ceremony: Ceremony, policy: Policy) -> _Roles:
+    """Return each signer who rejected the request, with the roles that they both named and hold."""
+    rejected: dict[str, set[str]] = defaultdict(set)
+    for signed in ceremony.decisions:
+        rejection = signed.decision
+        if isinstance(rejection, Rejection):
+            rejected[rejection.signer] |= rejection.roles & policy.roles_held(rejection.signer, signed.key)
+    return rejected
+
+
+def _undecided_signers(ceremony: Ceremony, policy: Policy, excluded: Set[str]) -> list[Signer]:
+    """Return the signers who have not decided, are not excluded, and have a key that could approve."""
+    can_sign = [signer for signer in policy.signers if signer.keys]
+    if ceremony.request.action is Action.BREAK_GLASS:  # Passkeys cannot approve such a release (C6).
+        can_sign = [signer for signer in can_sign if not all(key.is_passkey for key in signer.keys)]
+
+    decided = {signed.decision.signer for signed in ceremony.decisions}
+    return [signer for signer in can_sign if signer.name not in decided and signer.name not in excluded]
 
 
 def _machines_without_seat(policy: Policy, rule: Rule) -> set[str]:
@@ -151,39 +169,50 @@ def _roles_of_approvals(
     ceremony: Ceremony, policy: Policy, rule: Rule, excluded: Set[str], void: Set[str]
 ) -> tuple[_Roles, _Roles]:
     """Return each signer's approving roles (specification rule C5): without passkeys, then with passkeys."""
-    own: dict[str, set[str]] = defaultdict(set)
+    by_local_key: dict[str, set[str]] = defaultdict(set)
     by_passkey: dict[str, set[str]] = defaultdict(set)
-    for decision in ceremony.decisions:
-        approval = decision.decision
-        if not isinstance(approval, Approval) or approval.signer in excluded or decision.key.id in void:
+    for signed in ceremony.decisions:
+        approval = signed.decision
+        if not isinstance(approval, Approval):
             continue
-        roles = approval.roles & policy.roles_held(approval.signer, decision.key)
+        if approval.signer in excluded or signed.key.id in void:
+            continue
+
+        roles = approval.roles & policy.roles_held(approval.signer, signed.key)
         for requirement in rule.quorum:
             if requirement.role not in roles:
                 continue
-            if decision.key.is_passkey:  # The approval page cannot run checks, whatever the approval claims.
+            if signed.key.is_passkey:  # The approval page cannot run checks, whatever the approval claims.
                 by_passkey[approval.signer].add(requirement.role)
             elif requirement.checks <= approval.checks | ceremony.request.waivers:
-                own[approval.signer].add(requirement.role)
-    return dict(own), dict(by_passkey)
+                by_local_key[approval.signer].add(requirement.role)
+
+    return dict(by_local_key), dict(by_passkey)
 
 
-def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule) -> _Roles:
-    """Add the passkey approvals that count to the approvals in ``own`` (specification rule C6).
+def _add_passkeys(by_local_key: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule) -> _Roles:
+    """Add the passkey approvals that count to the approvals in ``by_local_key`` (specification rule C6).
 
     A compromised approval page can make a passkey sign anything. Passkeys therefore count only if enough
     people have also approved with keys on their own computers.
     """
     if not by_passkey:
-        return own
-    reviewers = persons & own.keys()
+        return by_local_key
+
+    reviewers = persons & by_local_key.keys()
     is_small = count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
-    if len(reviewers) < (1 if is_small else MIN_NON_PASSKEY_APPROVERS):
-        return own
-    checked = {role for name in reviewers for role in own[name]}
+    min_reviewers = 1 if is_small else MIN_NON_PASSKEY_APPROVERS
+    if len(reviewers) < min_reviewers:
+        return by_local_key
+
+    # In a role that requires checks, a passkey counts only if one of those people approved in that role.
+    checked = {role for name in reviewers for role in by_local_key[name]}
     unchecked = {requirement.role for requirement in rule.quorum if requirement.checks} - checked
-    added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in by_passkey.items()}
-    return {**own, **added}
+
+    combined = dict(by_local_key)
+    for name, roles in by_passkey.items():
+        combined[name] = by_local_key.get(name, set()) | (roles - unchecked)
+    return combined
 
 
 def _sorted(names: Iterable[str]) -> tuple[str, ...]:

@@ -82,7 +82,8 @@ class OutcomeSource(Frozen):
         active = (
             outcome for outcome in outcomes if outcome.revocation and outcome.revocation.is_active_at(at)
         )
-        return {*active, *outcomes[heads_of(outcomes).index(settled) :]}
+        settled_count = heads_of(outcomes).index(settled)
+        return {*active, *outcomes[settled_count:]}
 
 
 def open_witness_state(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
@@ -92,7 +93,9 @@ def open_witness_state(entry: Entry, pinned: str, *, at: datetime) -> WitnessSta
     """
     require(entry.type is EntryType.POLICY, "log.policy")
     body = read_body(entry, PolicyEntryBody)
-    witness_state = _begin_log(open_policy(body.signed, pinned), body.inherited, entry)
+    policy = open_policy(body.signed, pinned)
+
+    witness_state = _begin_log(policy, body.inherited, entry)
     return _record(witness_state, entry, at)
 
 
@@ -109,11 +112,11 @@ def append(
             it.
     """
     require(witness_state.at <= entry.at, "log.time")  # W1
+
     match entry.type:
         case EntryType.POLICY:
-            witness_state = _adopt_policy(
-                witness_state, entry, source or OutcomeSource.of(witness_state.outcomes)
-            )
+            source = source or OutcomeSource.of(witness_state.outcomes)
+            witness_state = _adopt_policy(witness_state, entry, source)
         case EntryType.STATEMENT if entry.previous is None:
             witness_state = _apply_request(witness_state, entry)
         case EntryType.STATEMENT | EntryType.COMMIT | EntryType.ABORT:
@@ -122,6 +125,7 @@ def append(
             require(entry.records_head(witness_state.head), "log.status")  # W4
         case _:
             pass  # Only W1 applies to notes, which exist for the coordinator's own rules.
+
     return _record(witness_state, entry, at)
 
 
@@ -129,6 +133,7 @@ def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessS
     """Check an entry's time and policy (specification rule W1), and add the entry to the Merkle tree."""
     require(entry.at - MAX_CLOCK_SKEW <= at, "log.time")
     require(entry.policy == witness_state.policy.digest, "log.policy")
+
     tree, _ = witness_state.tree.extend([leaf_hash(entry.data)])
     return replace(witness_state, tree=tree, at=entry.at)
 
@@ -142,17 +147,18 @@ def _adopt_policy(witness_state: WitnessState, entry: Entry, source: OutcomeSour
     # inherit every revocation that is still in effect, and every outcome since the last policy entry.
     if new.log.origin != old.log.origin:
         require(new.history[: len(old.lineage)] == old.lineage, "log.policy")
-        require(
-            source.required_in_new_log(witness_state.settled, entry.at) <= set(body.inherited), "log.outcomes"
-        )
+        required = source.required_in_new_log(witness_state.settled, entry.at)
+        require(required <= set(body.inherited), "log.outcomes")
         return _begin_log(new, body.inherited, entry)
 
     # Outcomes can be added while a policy is being signed, so ``seen`` may lag behind. It must still cover
     # all outcomes before the previous policy entry (W2), which V3 relies on.
     require(new.history == old.lineage, "log.policy")
-    require(source.is_current(new.seen, witness_state.settled) and not body.inherited, "log.outcomes")
+    require(source.is_current(new.seen, witness_state.settled), "log.outcomes")
+    require(not body.inherited, "log.outcomes")
     if has_new_cutoff(old, new):
         _check_good_until(new, heads_of(source.load()))
+
     return replace(witness_state, policy=new, open={}, opened={}, settled=witness_state.head)
 
 
@@ -164,6 +170,7 @@ def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> 
     heads = heads_of(inherited)
     require(policy.seen == heads[-1], "log.outcomes")
     _check_good_until(policy, heads)
+
     return WitnessState(
         policy=policy,
         tree=Frontier(),
@@ -178,7 +185,8 @@ def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> 
 
 def has_new_cutoff(old: Policy, new: Policy) -> bool:
     """Return whether a policy has a ``good_until`` that was not checked with its predecessor."""
-    return bool({key.good_until for key in new.revoked_keys} - {key.good_until for key in old.revoked_keys})
+    old_cutoffs = {key.good_until for key in old.revoked_keys}
+    return any(key.good_until not in old_cutoffs for key in new.revoked_keys)
 
 
 def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:
@@ -196,7 +204,9 @@ def _apply_request(witness_state: WitnessState, entry: Entry) -> WitnessState:
     """
     ceremony = open_ceremony(witness_state.policy, entry)
     request = ceremony.request
-    require(request.digest not in witness_state.opened and entry.at < request.expires, "log.ceremony")
+    require(request.digest not in witness_state.opened, "log.ceremony")
+    require(entry.at < request.expires, "log.ceremony")
+
     unexpired = {digest: expires for digest, expires in witness_state.opened.items() if entry.at < expires}
     return replace(
         witness_state,
@@ -215,12 +225,16 @@ def _continue_ceremony(witness_state: WitnessState, entry: Entry) -> WitnessStat
     require(digest in witness_state.open, "log.ceremony")
     others = dict(witness_state.open)
     ceremony = others.pop(digest)
+
     if entry.type is EntryType.ABORT:
         check_continues(ceremony, entry)
         return replace(witness_state, open=others)
+
     require(entry.at < ceremony.request.expires, "log.ceremony")
     if entry.type is EntryType.STATEMENT:
-        return replace(witness_state, open={**others, digest: add_decision(ceremony, entry)})
+        ceremony = add_decision(ceremony, entry)
+        return replace(witness_state, open={**others, digest: ceremony})
+
     outcome = commit_ceremony(ceremony, entry).outcome
     outcomes = (*witness_state.outcomes, outcome)
     head = next_head(witness_state.head, outcome)
