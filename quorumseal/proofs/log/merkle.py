@@ -63,10 +63,12 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
     # 1. The index must be inside the tree.
     if not 0 <= index < size or not _are_hashes(leaf, *proof, root):
         raise ProofError(_NOT_INCLUDED)
+
     # 2 and 3. Start at the leaf.
     fn = index
     sn = size - 1
     r = leaf
+
     # 4. Move toward the root, using one hash of the proof at a time.
     for p in proof:
         if sn == 0:  # a.
@@ -80,6 +82,7 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
             r = node_hash(r, p)
         fn >>= 1  # c.
         sn >>= 1
+
     # 5. The proof must end exactly at the expected root.
     if sn != 0 or r != root:
         raise ProofError(_NOT_INCLUDED)
@@ -117,13 +120,16 @@ class Frontier(Frozen, kw_only=False):
         for leaf in leaves:
             if len(leaf) != HASH_SIZE:
                 raise ValueError(f"a leaf must be a hash of {HASH_SIZE} bytes")
+
             node = leaf
             level = 0
             completed.append(Node(0, size, leaf))
-            while size >> level & 1:
+            # Each set bit at the low end of the size is a subtree as large as the new one, so the two merge.
+            while (size >> level) & 1:
                 node = node_hash(edge.pop(), node)
                 level += 1
                 completed.append(Node(level, size >> level, node))
+
             edge.append(node)
             size += 1
         return Frontier(size, tuple(edge)), completed
@@ -158,6 +164,7 @@ def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
     """Return the leaf ranges whose hashes form an inclusion proof, bottom up (RFC 9162, section 2.1.3.1)."""
     if not 0 <= index < size:
         raise ValueError(f"there is no leaf {index} in a tree of {size} leaves")
+
     ranges: list[tuple[int, int]] = []
     start = 0
     end = size
@@ -174,7 +181,8 @@ def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
 
 def _split_range(start: int, end: int) -> int:
     """Return the split point of a range: ``start`` plus the largest power of two below the range's length."""
-    return start + (1 << (end - start - 1).bit_length() - 1)
+    level = (end - start - 1).bit_length() - 1
+    return start + (1 << level)
 
 
 def _complete_subtrees(start: int, end: int) -> list[NodePosition]:

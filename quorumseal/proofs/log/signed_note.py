@@ -43,7 +43,8 @@ def raw_key_id(name: str, kind: bytes, raw: bytes) -> bytes:
 def sign_note(text: str, private_key: PrivateKey, key_name: str) -> bytes:
     """Sign a text, which must end with a newline, and return the signed note."""
     key_id = note_key_id(key_name, private_key.public)
-    line = signature_line(key_name, key_id + private_key.sign(text.encode()))
+    signature = private_key.sign(text.encode())
+    line = signature_line(key_name, key_id + signature)
     return f"{text}\n{line}".encode()
 
 
@@ -61,9 +62,12 @@ def open_note(note: bytes, key_name: str, keys: Iterable[PublicKey]) -> str:
     blobs = [blob for name, blob in signatures if name == key_name and blob[:KEY_ID_SIZE] in known]
     if not blobs:
         raise ProofError(f"the note is not signed by a known key of {key_name}")
+
     for blob in blobs:
+        key = known[blob[:KEY_ID_SIZE]]
+        signature = blob[KEY_ID_SIZE:]
         try:
-            known[blob[:KEY_ID_SIZE]].verify(blob[KEY_ID_SIZE:], text.encode())
+            key.verify(signature, text.encode())
         except BadSignatureError as reason:
             raise ProofError(f"the signature of {key_name} is invalid") from reason
     return text
@@ -74,15 +78,20 @@ def split_note(note: bytes) -> tuple[str, tuple[tuple[str, bytes], ...]]:
     """Split a note into its text and its unverified signatures, each as (key name, key ID || signature)."""
     if len(note) > MAX_NOTE_BYTES:
         raise ProofError(f"a signed note can have at most {MAX_NOTE_BYTES} bytes")
+
     try:
         text, tail = note.decode().rsplit("\n\n", 1)
         lines = tail.removesuffix("\n").split("\n")
         signatures = tuple(map(_read_signature_line, lines))
     except ValueError:
         raise ProofError("this is not a signed note") from None
-    if not tail.endswith("\n") or note.translate(None, _CONTROLS) != note:
+
+    has_control_characters = note.translate(None, _CONTROLS) != note
+    if not tail.endswith("\n") or has_control_characters:
         raise ProofError("this is not a signed note in canonical form")
-    if len(set(lines)) < len(lines) or len(lines) > MAX_SIGNATURES:
+
+    has_duplicates = len(set(lines)) < len(lines)
+    if has_duplicates or len(lines) > MAX_SIGNATURES:
         raise ProofError(f"a signed note can have at most {MAX_SIGNATURES} signatures, with no duplicates")
     return text + "\n", signatures
 
@@ -90,7 +99,8 @@ def split_note(note: bytes) -> tuple[str, tuple[tuple[str, bytes], ...]]:
 def _read_signature_line(line: str) -> tuple[str, bytes]:
     dash, name, encoded = line.split(" ")
     blob = decode_base64(encoded)
-    if dash != _EM_DASH or name.split() != [name] or "+" in name or len(blob) <= KEY_ID_SIZE:
+    is_valid_name = name.split() == [name] and "+" not in name
+    if dash != _EM_DASH or not is_valid_name or len(blob) <= KEY_ID_SIZE:
         raise ValueError(line)
     return name, blob
 
@@ -147,6 +157,7 @@ def parse_checkpoint(text: str) -> Checkpoint:
         checkpoint = Checkpoint(origin, int(size), b64decode(root, validate=True))
     except ValueError as reason:
         raise ProofError("the note's text is not a checkpoint") from reason
+
     if checkpoint.text != text:
         raise ProofError("the note's text is not a checkpoint in canonical form")
     return checkpoint

@@ -21,6 +21,7 @@ def decode_base64(text: str) -> bytes:
         data = base64.b64decode(text, validate=True)
     except ValueError:
         raise ValueError("this is not base64") from None
+
     # Complete groups of three bytes have only one encoding, so only the rest has to be compared.
     groups = len(data) // 3
     if encode_base64(data[3 * groups :]) != text[4 * groups :]:
@@ -50,6 +51,7 @@ def read_pem(pem: bytes | str, *labels: str) -> tuple[str, bytes]:
         raise ValueError("it is not ASCII") from None
     if len(text) > _MAX_PEM_BYTES:
         raise ValueError(f"it has more than {_MAX_PEM_BYTES} bytes")
+
     lines = text.strip().splitlines()
     for label in labels:
         if lines and lines[0] == f"-----BEGIN {label}-----":
@@ -68,11 +70,13 @@ def ssh_string(data: bytes) -> bytes:
 def der_from_ssh(numbers: bytes) -> bytes:
     """Convert an ECDSA signature from the SSH format, which is two integers (RFC 5656), to DER."""
     reader = SshReader(numbers)
-    both = reader.string(), reader.string()
+    r = reader.string()
+    s = reader.string()
     reader.require_end()
-    if any(len(number) > _MAX_NUMBER_BYTES for number in both):
+    if any(len(number) > _MAX_NUMBER_BYTES for number in (r, s)):
         raise ValueError("a number is too long")
-    content = b"".join(bytes((_DER_INTEGER, len(number))) + number for number in both)
+
+    content = b"".join(bytes((_DER_INTEGER, len(number))) + number for number in (r, s))
     return bytes((_DER_SEQUENCE, len(content))) + content
 
 

@@ -41,8 +41,11 @@ def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
             r, s = utils.decode_dss_signature(signature)
         except ValueError:
             raise BadSignatureError("the signature is malformed: it is not two numbers in DER") from None
-        if not (0 < r < _N and 0 < s < _N) or utils.encode_dss_signature(r, s) != signature:
+
+        is_in_range = 0 < r < _N and 0 < s < _N
+        if not is_in_range or utils.encode_dss_signature(r, s) != signature:
             raise BadSignatureError("the signature is malformed: a number is out of range or not canonical")
+
         try:
             key.verify(signature, message, algorithm)
         except InvalidSignature:

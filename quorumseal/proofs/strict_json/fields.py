@@ -37,7 +37,7 @@ class FieldReader:
         """The object's path in the document. It is computed on demand, because only errors need it."""
         if self._parent is None:
             return self._place
-        return self._parent.path(self._place) + ("" if self._index is None else f"[{self._index}]")
+        return _with_index(self._parent.path(self._place), self._index)
 
     def __contains__(self, name: str) -> bool:
         """Return whether the field exists, without marking it as read."""
@@ -57,7 +57,8 @@ class FieldReader:
 
     def text(self, name: str) -> str:
         self._read.add(name)
-        if isinstance(value := self._values.get(name), str):
+        value = self._values.get(name)
+        if isinstance(value, str):
             return value
         self.value(name)  # This raises a more specific error if the field is missing.
         raise self.invalid_field(name, "a string")
@@ -140,14 +141,17 @@ class FieldReader:
 
     def _child(self, value: JsonValue, name: str, index: int | None = None) -> "FieldReader":
         if not isinstance(value, dict):
-            raise _invalid_field(
-                self.path(name) + ("" if index is None else f"[{index}]"), "an object", value
-            )
+            raise _invalid_field(_with_index(self.path(name), index), "an object", value)
+
         child = FieldReader(value, name)
         child._parent = self
         child._index = index
         self._children.append(child)
         return child
+
+
+def _with_index(path: str, index: int | None) -> str:
+    return path if index is None else f"{path}[{index}]"
 
 
 def _invalid_field(where: str, expected: str, value: JsonValue) -> FormatError:

@@ -49,9 +49,9 @@ class Bounds(Frozen, kw_only=False):
     maximum: int = MAX_INTEGER
 
     def __str__(self) -> str:
-        return (
-            f"{self.minimum} or more" if self.maximum == MAX_INTEGER else f"{self.minimum} to {self.maximum}"
-        )
+        if self.maximum == MAX_INTEGER:
+            return f"{self.minimum} or more"
+        return f"{self.minimum} to {self.maximum}"
 
 
 class JsonName(Frozen, kw_only=False):
@@ -74,9 +74,10 @@ def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) 
         except FormatError as error:
             raise FormatError(f"{fields.path(name)}: {error.facts['detail']}") from None
 
-    return FieldFormat(
-        read, write, lambda fields, name: [read(fields, name, text) for text in fields.texts(name)]
-    )
+    def read_all(fields: FieldReader, name: str) -> list[Any]:
+        return [read(fields, name, text) for text in fields.texts(name)]
+
+    return FieldFormat(read, write, read_all)
 
 
 def hex_format(size: int) -> FieldFormat:
@@ -137,15 +138,16 @@ class JsonObject(Frozen):
         This does not detect unknown fields. The caller must call ``require_all_read`` on the outermost
         reader.
         """
-        found = extra_attributes
+        attributes = extra_attributes
         for spec in field_specs(cls):
             if spec.inline is not None:
-                found[spec.attribute] = spec.inline.read(fields)
+                attributes[spec.attribute] = spec.inline.read(fields)
             elif spec.optional and spec.name not in fields:
-                found[spec.attribute] = None
+                attributes[spec.attribute] = None
             else:
-                found[spec.attribute] = spec.field_format.read(fields, spec.name)
-        instance = cls(**found)
+                attributes[spec.attribute] = spec.field_format.read(fields, spec.name)
+
+        instance = cls(**attributes)
         instance.check()
         return instance
 
@@ -171,10 +173,12 @@ def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
         metadata = getattr(annotation, "__metadata__", ())
         if _NOT_IN_JSON in metadata:
             continue
+
         value_type = annotation.__origin__ if metadata else annotation
         optional = NoneType in get_args(value_type)
         field_format = _format_of(annotation)
         inline = value_type if _INLINE in metadata else None
+
         stated_names = (marker.name for marker in metadata if isinstance(marker, JsonName))
         name = next(stated_names, attribute + field_format.unit)
         specs.append(FieldSpec(attribute, name, field_format, optional, inline))
@@ -183,28 +187,32 @@ def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
 
 def _format_of(kind: Any) -> FieldFormat:
     metadata = getattr(kind, "__metadata__", ())
-    bounds = None
     if metadata:
         kind = kind.__origin__
+
+    bounds = None
     for marker in metadata:
         if isinstance(marker, FieldFormat):
             return marker
         if isinstance(marker, Bounds):
             bounds = marker
+
     if kind in _FORMATS:
         return _FORMATS[kind]
     if kind is int:
         return _integer_format(bounds or Bounds(0))
     if kind is timedelta:
         return _duration_format(bounds or Bounds(0, _MAX_SECONDS))
+
     origin = get_origin(kind)
-    (first, *_) = (*get_args(kind), None)
+    arguments = get_args(kind)
     if origin is tuple:
-        return _list_format(_format_of(first), bounds)
+        return _list_format(_format_of(arguments[0]), bounds)
     if origin is frozenset:
-        return _set_format(_format_of(first), bounds)
+        return _set_format(_format_of(arguments[0]), bounds)
     if origin is not None:  # This is an optional type, ``X | None``.
-        return _format_of(first)
+        return _format_of(arguments[0])
+
     if issubclass(kind, StrEnum):
         return FieldFormat(lambda fields, name: fields.choice(name, kind), str)
     return _object_format(kind)
@@ -242,7 +250,8 @@ def _set_format(item_format: FieldFormat, bounds: Bounds | None) -> FieldFormat:
 
     def read(fields: FieldReader, name: str) -> frozenset[Any]:
         items = listed.read(fields, name)
-        if any(one >= other for one, other in pairwise(items)):  # Sorting gives a set exactly one encoding.
+        # Sorting gives a set exactly one encoding.
+        if any(earlier >= later for earlier, later in pairwise(items)):
             raise fields.invalid_field(name, "each item once, in ascending order")
         return frozenset(items)
 

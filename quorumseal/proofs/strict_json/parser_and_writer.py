@@ -38,18 +38,20 @@ def read_json(data: bytes, *, max_bytes: int = DEFAULT_MAX_BYTES) -> JsonValue:
         text = data.decode("utf-8")
     except UnicodeDecodeError as error:
         raise FormatError(f"byte {error.start} is not UTF-8") from None
+
     _check_structure(data)
+    start = len(text) - len(text.lstrip(_WHITESPACE))
     try:
-        value, end = _DECODER.raw_decode(text, len(text) - len(text.lstrip(_WHITESPACE)))
+        value, end = _DECODER.raw_decode(text, start)
     except json.JSONDecodeError as error:
-        problem = error.msg.removesuffix(" at").removesuffix(
-            " starting"
-        )  # Our message gives the position first.
+        # Our message gives the position first.
+        problem = error.msg.removesuffix(" at").removesuffix(" starting")
         raise FormatError(
             f"this is not JSON at line {error.lineno} column {error.colno}: {problem}"
         ) from None
     if text[end:].strip(_WHITESPACE):
         raise FormatError(f"unexpected text {quoted(text[end:])} follows the document")
+
     may_have_surrogate = "\\" in text and ("\\ud" in text or "\\uD" in text)  # One character is found faster.
     del text  # The string can be four times the document's size, and the next check can need as much again.
     if may_have_surrogate:
@@ -61,10 +63,10 @@ def write_json(value: JsonValue) -> bytes:
     """Serialize a value as canonical JSON. Raise ``ValueError`` if the result would not round-trip."""
     try:
         data = canonical_json(value)
-        same = read_json(data, max_bytes=len(data)) == value
+        round_trips = read_json(data, max_bytes=len(data)) == value
     except (ValueError, TypeError, AttributeError, RecursionError, FormatError) as error:
         raise ValueError(f"strict JSON cannot represent this value: {error}") from error
-    if not same:
+    if not round_trips:
         raise ValueError("strict JSON cannot represent this value: it would be read back differently")
     return data
 
@@ -88,18 +90,25 @@ def _check_size(data: bytes, max_bytes: int) -> None:
 def _check_structure(data: bytes) -> None:
     """Reject deep nesting and too many values before the parser spends time and memory on them."""
     # A short document cannot have too many values. ``replace`` finds rare bytes much faster than ``count``.
-    if len(data) <= MAX_VALUES and len(data) - len(data.replace(b"[", b"").replace(b"{", b"")) <= MAX_DEPTH:
-        return
+    if len(data) <= MAX_VALUES:
+        opening_brackets = len(data) - len(data.replace(b"[", b"").replace(b"{", b""))
+        if opening_brackets <= MAX_DEPTH:
+            return
+
+    # Keep only brackets, commas, and the quotation marks that begin or end a string.
     if b"\\" in data:
         data = data.replace(b"\\\\", b"").replace(b'\\"', b"")
     data = data.translate(None, _NOT_STRUCTURE)
     if data.count(b'"') > 4 * MAX_VALUES:  # Each value accounts for at most two strings: its key and itself.
         raise FormatError(_TOO_MANY_VALUES)
+
     # Most strings are now empty. Removing two adjacent quotation marks moves nothing into or out of a string.
-    marks = b"".join(data.replace(b'""', b"").split(b'"')[::2])
-    brackets = marks.replace(b",", b"")
-    if len(marks) - brackets.count(b"]") - brackets.count(b"}") > MAX_VALUES:
+    outside_strings = b"".join(data.replace(b'""', b"").split(b'"')[::2])
+    brackets = outside_strings.replace(b",", b"")
+    value_count = len(outside_strings) - brackets.count(b"]") - brackets.count(b"}")
+    if value_count > MAX_VALUES:
         raise FormatError(_TOO_MANY_VALUES)
+
     depth = max(accumulate(map(_DEPTH_CHANGE, brackets)), default=0)
     if depth > MAX_DEPTH:
         raise FormatError(f"the document has more than {MAX_DEPTH} levels of objects and lists")
@@ -131,10 +140,13 @@ def _read_object(pairs: list[tuple[str, JsonValue]]) -> dict[str, JsonValue]:
         name, value = pairs[0]
         if name.isascii():
             return {name: value}
+
     fields = dict(pairs)
     if len(fields) != len(pairs):
-        duplicate = next(key for key, count in Counter(key for key, _ in pairs).items() if count > 1)
+        counts = Counter(key for key, _ in pairs)
+        duplicate = next(key for key, count in counts.items() if count > 1)
         raise FormatError(f"an object has the field {quoted(duplicate)} twice")
+
     # RFC 8785 sorts keys by UTF-16 code units, which few languages do by default. For ASCII, all orders
     # agree.
     if not "".join(fields).isascii():
