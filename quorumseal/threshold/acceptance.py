@@ -14,7 +14,7 @@ from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.ceremony import Ceremony, SignedDecision
 from quorumseal.kernel.policy import Action, Policy
-from quorumseal.kernel.signers import Key
+from quorumseal.kernel.signers import Key, Signer
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.tally import count
 from quorumseal.rules.version_conflicts import has_same_terms
@@ -37,19 +37,37 @@ def accepted_approvers(policies: Sequence[Policy], product: str) -> frozenset[Ap
     A passkey never counts, because the coordinator serves the page that chooses what a passkey signs.
     """
     accepted, *later = policies
-    if (rule := accepted.find_rule(Action.RELEASE, product)) is None:
+    rule = accepted.find_rule(Action.RELEASE, product)
+    if rule is None:
         return frozenset()
+
+    quorum_roles = {requirement.role for requirement in rule.quorum}
     unblocked = {key for policy in later for key in unblocks_of(policy)}
-    return frozenset(
-        Approver(role=role, name=signer.name, is_machine=signer.machine, key=key)
-        for signer in accepted.signers
-        if not (signer.machine and signer.roles & rule.requesters)  # Specification rule C4 excludes these.
-        if all((signer.name in policy.persons) != signer.machine for policy in later)
-        for role in signer.roles & {requirement.role for requirement in rule.quorum}
-        for key in signer.keys
-        if not key.is_passkey and key.id not in unblocked
-        if all(role in policy.roles_held(signer.name, key) for policy in later)
-    )
+
+    approvers: set[Approver] = set()
+    for signer in accepted.signers:
+        if signer.machine and signer.roles & rule.requesters:
+            continue  # Specification rule C4 excludes these.
+        for key in signer.keys:
+            if key.is_passkey or key.id in unblocked:
+                continue
+            for role in quorum_roles & _roles_kept(signer, key, later):
+                approvers.add(Approver(role=role, name=signer.name, is_machine=signer.machine, key=key))
+    return frozenset(approvers)
+
+
+def _roles_kept(signer: Signer, key: Key, later: Sequence[Policy]) -> frozenset[str]:
+    """Return the signer's roles that this key has in every later policy.
+
+    A person who became a machine signer keeps no role, and neither does a machine that became a person.
+    """
+    roles = signer.roles
+    for policy in later:
+        is_machine = signer.name not in policy.persons
+        if is_machine != signer.machine:
+            return frozenset()
+        roles &= policy.roles_held(signer.name, key)
+    return roles
 
 
 def check_accepted(ceremony: Ceremony, policies: Sequence[Policy], blocked: frozenset[str]) -> None:
@@ -61,23 +79,36 @@ def check_accepted(ceremony: Ceremony, policies: Sequence[Policy], blocked: froz
         blocked: The IDs of the blocked keys, whose approvals do not count.
     """
     request = ceremony.request
-    own = ceremony.policy
-    require(has_same_terms(request, own, policies[0]), "share.unaccepted")
+    require(has_same_terms(request, ceremony.policy, policies[0]), "share.unaccepted")
+
     approvers = accepted_approvers(policies, request.product)
+    decisions = tuple(
+        _keep_accepted_roles(signed, ceremony.policy, approvers) for signed in ceremony.decisions
+    )
+    narrowed = replace(ceremony, decisions=decisions)
 
-    def narrow(signed: SignedDecision) -> SignedDecision:
-        if not isinstance(approval := signed.decision, Approval):
-            return signed
-        # A machine signer that is listed as a person downloads files, instead of comparing its own builds.
-        owner = approval.signer, approval.signer not in own.persons, signed.key
-        held = (known for known in approvers if (known.name, known.is_machine, known.key) == owner)
-        roles = approval.roles & {approver.role for approver in held}
-        return replace(signed, decision=replace(approval, roles=roles))
-
-    narrowed = replace(ceremony, decisions=tuple(map(narrow, ceremony.decisions)))
     for rule in {policy.find_rule(Action.RELEASE, request.product) for policy in policies}:
         if rule is None or ceremony.rule is None:
             raise QuorumsealError("share.unaccepted")
         # The request is judged by its own policy, so that a new requester or CI job needs no acceptance.
-        counting = replace(own, rules=(replace(rule, requesters=ceremony.rule.requesters),))
-        require(count(narrowed, counting, blocked).is_approved, "share.unaccepted")
+        counting_rule = replace(rule, requesters=ceremony.rule.requesters)
+        counting_policy = replace(ceremony.policy, rules=(counting_rule,))
+        require(count(narrowed, counting_policy, blocked).is_approved, "share.unaccepted")
+
+
+def _keep_accepted_roles(
+    signed: SignedDecision, policy: Policy, approvers: frozenset[Approver]
+) -> SignedDecision:
+    """Remove from an approval the roles in which its key is not accepted. A rejection is left as it is."""
+    approval = signed.decision
+    if not isinstance(approval, Approval):
+        return signed
+
+    # A machine signer that is listed as a person downloads files, instead of comparing its own builds.
+    is_machine = approval.signer not in policy.persons
+    roles = frozenset(
+        role
+        for role in approval.roles
+        if Approver(role=role, name=approval.signer, is_machine=is_machine, key=signed.key) in approvers
+    )
+    return replace(signed, decision=replace(approval, roles=roles))

@@ -144,14 +144,16 @@ class SigningRound(Frozen, kw_only=False):
         hiding, binding = nonces.spend()
         if self.commitments.get(number) != nonces.commitment:
             raise ThresholdKeyError("the nonce commitment in the request does not match this holder's nonces")
-        bound = multiply_scalars(binding, self.binding_factor(number))
-        return add_scalars([hiding, bound, multiply_scalars(self._challenge(number), share)])
+
+        binding_term = multiply_scalars(binding, self.binding_factor(number))
+        key_term = multiply_scalars(self._challenge(number), share)
+        return add_scalars([hiding, binding_term, key_term])
 
     def check_signature_share(self, number: int, part: bytes, public_share: bytes) -> None:
         """Raise ``ThresholdKeyError`` unless ``part`` is a valid signature share of holder ``number``."""
-        expected = add_points(
-            [self._nonce_point(number), multiply_point(self._challenge(number), public_share)]
-        )
+        nonce_point = self._nonce_point(number)
+        key_point = multiply_point(self._challenge(number), public_share)
+        expected = add_points([nonce_point, key_point])
         if multiply_base(check_scalar(part)) != expected:
             raise ThresholdKeyError(f"the signature share of holder {number} is invalid")
 

@@ -26,10 +26,14 @@ def create_share(
     """Return a new secret share, and the point and proof that its holder publishes."""
     secret = frost.reduce_scalar(randomness(64))
     point = frost.multiply_base(secret)
-    nonces = frost.Nonces(secret, randomness)
+
     # With one participant, FROST is plain Ed25519 signing with a scalar, for which libsodium has no function.
-    signing = frost.SigningRound(point, _proof_message(organization, product, holder), {1: nonces.commitment})
-    proof = signing.aggregate({1: signing.sign_share(1, secret, nonces)})
+    nonces = frost.Nonces(secret, randomness)
+    message = _proof_message(organization, product, holder)
+    signing = frost.SigningRound(point, message, {1: nonces.commitment})
+    signature_share = signing.sign_share(1, secret, nonces)
+    proof = signing.aggregate({1: signature_share})
+
     return secret, PublicShare(holder=holder, point=point, proof=proof)
 
 
@@ -42,18 +46,21 @@ def combine_shares(organization: str, product: str, shares: Sequence[PublicShare
     require(MIN_HOLDERS <= len(shares) <= MAX_HOLDERS, "share.invalid", cause="count")
     require(are_distinct(share.holder for share in shares), "share.invalid", cause="repeated")
     require(are_distinct(share.point for share in shares), "share.invalid", cause="repeated")
+
     for share in shares:
         try:
             point = PublicKey.from_raw(Scheme.ED25519, frost.check_point(share.point))
             point.verify(share.proof, _proof_message(organization, product, share.holder))
         except QuorumsealError:
             raise QuorumsealError("share.invalid", cause="proof", holder=share.holder) from None
+
     numbers = range(1, len(shares) + 1)
     terms = (
         frost.multiply_point(frost.lagrange_coefficient(number, numbers), share.point)
         for number, share in zip(numbers, shares, strict=True)
     )
     key = frost.check_point(frost.add_points(terms))
+
     # Otherwise, the other holders could cancel their own shares, and turn a proof into the key's signature.
     require(all(share.point != key for share in shares), "share.invalid", cause="repeated")
     return PublicKey.from_raw(Scheme.ED25519, key)
