@@ -44,6 +44,7 @@ def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
     if len(sizes) == 1:
         return list(sizes)
     require(len(sizes) <= MAX_BUNDLES and sum(sizes.values()) <= MAX_BYTES_SEARCHED, "usage.bundles")
+
     paths = sorted(sizes, key=os.fsencode)
     actions: dict[str, Action] = {}
     for path, action in _bundles_listing(paths, {inputs.files[0].sha256}, set(), inputs):
@@ -81,6 +82,7 @@ def check_bundle_name(path: str, request: Request) -> None:
     version = request.version
     name = without_browser_marks(os.path.basename(path)).removesuffix(SUFFIX)
     name = name.replace("%40", "@")  # ``curl -O`` does not decode the "@" in a URL.
+
     if "@" in name:
         is_accurate = name.split("@")[:2] == [product, version]
     elif re.search("[0-9]", name.removeprefix(product)):  # Any digit could be read as a version number.
@@ -88,6 +90,7 @@ def check_bundle_name(path: str, request: Request) -> None:
         is_accurate = re.fullmatch(accurate_name, name) is not None
     else:
         is_accurate = True
+
     require(is_accurate, "release.other", holds=f"{product} {version}")
 
 
@@ -114,20 +117,29 @@ def _bundles_listing(
     """Yield the path and action of each bundle of the expected release that lists a hash or a base name."""
     # Parsing is slow, so a payload is first searched as text. It is split at quotation marks and slashes, and
     # one of the pieces must be a hash or the end of a name.
-    endings = {os.fsencode(text.rpartition('"')[2]) for text in (*map(bytes.hex, hashes), *names)}
+    wanted = [digest.hex() for digest in hashes] + list(names)
+    endings = {os.fsencode(text.rpartition('"')[2]) for text in wanted}
     expected = [os.fsencode(text) for text in (inputs.product, inputs.version) if text]
+
     for path in paths:
         payload = _peek_at_request(path)
         pieces = payload.replace(b"/", b'"').split(b'"')
         if endings.isdisjoint(pieces) or not all(text in payload for text in expected):
             continue
+
         try:
             request = read_payload(payload, Request)
         except QuorumsealError:
             continue
+
         is_expected = inputs.product in (None, request.product) and inputs.version in (None, request.version)
-        if is_expected and any(
-            subject.digest.sha256 in hashes or subject.name.rpartition("/")[2] in names
-            for subject in request.artifacts
-        ):
+        if is_expected and _lists_any(request, hashes, names):
             yield path, request.action
+
+
+def _lists_any(request: Request, hashes: Set[bytes], names: Set[str]) -> bool:
+    """Return whether any artifact of a request has one of the hashes or base names."""
+    return any(
+        subject.digest.sha256 in hashes or subject.name.rpartition("/")[2] in names
+        for subject in request.artifacts
+    )

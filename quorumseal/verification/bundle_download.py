@@ -25,15 +25,18 @@ def fetch_bundles(context: TrustContext, options: VerifyOptions) -> Iterator[tup
     from quorumseal.system.http_client import HttpRequestError, fetch
 
     organization = context.trust.organization
-    failures = []
     if context.trust.status_url is None:
         next_step = f"Download the bundle from {organization} yourself, and omit --fetch."
         raise UserFacingError("usage.arguments", "--fetch needs a trust file with a status_url", next_step)
+
     status_url = urlsplit(context.trust.status_url)
+    directory = status_url.path.rpartition("/")[0]
     release = f"{options.product}@{options.version}"
     names = f"{release}{SUFFIX}", f"{release}@break-glass{SUFFIX}"
+
+    failures = []
     for name in names:
-        path = f"{status_url.path.rpartition('/')[0]}/{quote(name, safe='@', errors='replace')}"
+        path = f"{directory}/{quote(name, safe='@', errors='replace')}"
         url = status_url._replace(path=path).geturl()
         try:
             data = fetch(url, max_bytes=MAX_DOCUMENT_BYTES, seconds=FETCH_SECONDS)
@@ -41,6 +44,7 @@ def fetch_bundles(context: TrustContext, options: VerifyOptions) -> Iterator[tup
             failures.append(visible(str(error)))
         else:
             yield name, data
+
     if len(failures) == len(names):
         reason = f"{shell_quote(names[0])} could not be downloaded from next to status_url: {failures[0]}"
         next_step = (
@@ -64,11 +68,21 @@ def missing_bundle_error(context: TrustContext, options: VerifyOptions) -> UserF
             "directory that you are verifying, specify it with --bundle."
         )
         return UserFacingError("bundle.missing", reason, next_step)
-    added = [] if options.product else ["--product", product]
-    added += [] if options.version else ["--version", version]
+
+    added = []
+    if not options.product:
+        added += ["--product", product]
+    if not options.version:
+        added += ["--version", version]
+
+    # Anything after "--" would be read as a path, so the new options go before it.
     end = options.typed.index("--") if "--" in options.typed else len(options.typed)
     words = ("quorumseal", *options.typed[:end], *added, "--fetch", *options.typed[end:])
-    next_step = "To download the bundle, run:"
-    if unknown := [word for word in added if word in ("PRODUCT", "VERSION")]:
-        next_step = f"To download the bundle, replace {' and '.join(unknown)} in this command, and run it:"
-    return UserFacingError("bundle.missing", reason, next_step, command=" ".join(map(shell_quote, words)))
+    command = " ".join(map(shell_quote, words))
+
+    placeholders = " and ".join(word for word in added if word in ("PRODUCT", "VERSION"))
+    if placeholders:
+        next_step = f"To download the bundle, replace {placeholders} in this command, and run it:"
+    else:
+        next_step = "To download the bundle, run:"
+    return UserFacingError("bundle.missing", reason, next_step, command=command)

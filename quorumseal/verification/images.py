@@ -7,7 +7,7 @@ case covers that matching.
 """
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, TypeAlias
 
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import replace
@@ -34,6 +34,8 @@ MAX_VERIFICATION_SECONDS: Final = 20.0
 """The time budget for all registry requests about one image."""
 _IN_REGISTRY: Final = "the bundle in the registry"
 
+_ApprovedImage: TypeAlias = tuple[RequestedImage, ImageReference]
+
 
 def verify_image_reference(address: str, context: TrustContext, options: VerifyOptions) -> VerificationResult:
     """Verify that the image reference ``address`` belongs to an approved release.
@@ -44,10 +46,12 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
     digest = repository.fetch_manifest(reference.tag_or_digest).digest
+
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
     if options.bundle is not None:
         with explaining(organization=context.trust.organization, document=options.bundle):
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
+
     error: UserFacingError = ImageError(
         "bundle.missing",
         "no bundle for it was found in its registry",
@@ -58,7 +62,8 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
             return _verify_with_bundle(data, address, digest, context, options)
         except UserFacingError as failure:
             # An invalid attachment must not hide the error that says that the release was revoked.
-            if exit_code_of(failure.code) is ExitCode.REVOKED or not error.code.startswith("release."):
+            is_revocation = exit_code_of(failure.code) is ExitCode.REVOKED
+            if is_revocation or not error.code.startswith("release."):
                 error = failure
     raise error
 
@@ -67,19 +72,20 @@ def _verify_with_bundle(
     data: bytes, address: str, digest: str, context: TrustContext, options: VerifyOptions
 ) -> VerificationResult:
     at = options.at
-    source = options.bundle or _IN_REGISTRY
     inputs = options.inputs_for((), needs_files=False)
     with explaining_bundle(options.bundle or "bundle", inputs, context, at):
         release = verify(data, context.trust, inputs, status=context.status, at=at)
         ceremony = release.commit.ceremony
+
         image, artifact = _match(ceremony, read_reference(address), digest, renamed=options.renamed)
         digests = {subject.digest.sha256 for subject in image.subjects}
         check_not_revoked(ceremony.request, digests, context.trust, context.status, at)
         if options.bundle is not None and not options.renamed:
             check_bundle_name(options.bundle, ceremony.request)
+
         verified = VerificationResult(
             files=(ArtifactFile(path=address, sha256=artifact.digest.sha256),),
-            bundle=source,
+            bundle=options.bundle or _IN_REGISTRY,
             release=replace(release, artifacts=(artifact,)),
             trust_context=context,
             revocations_known_until=context.revocations_until(release.commit.entry.digest, at),
@@ -99,21 +105,33 @@ def _match(
     newer version's tag.
     """
     request = ceremony.request
-    published = published_images(ceremony.request, ceremony.policy)
     release = f"{request.product} {request.version}"
-    images = [(image, found) for image in published if (found := find_reference(image))]
-    same_name = [image for image in images if _last_part(image[1]) == _last_part(requested)]
-    best = max((_similarity(requested, approved) for _, approved in same_name), default=None)
-    best_matches = [candidate for candidate in same_name if _similarity(requested, candidate[1]) == best]
+    published = published_images(request, ceremony.policy)
+    images = [(image, reference) for image in published if (reference := find_reference(image))]
+
+    best_matches = _find_best_matches(requested, images)
     is_unambiguous = len({image.digest for image, _ in best_matches}) == 1
+
     for image, approved in (*best_matches, *images):
-        for artifact in (subject for subject in image.subjects if digest_text(subject) == digest):
-            is_best_match = is_unambiguous and (image, approved) in best_matches
-            has_right_tag = requested.tag == approved.tag or tag_fits(requested.tag, request.version)
-            is_consistent = is_best_match and has_right_tag
-            require(renamed or is_consistent, "artifact.renamed", release=release, name=image.address)
-            return image, artifact
+        artifact = next((subject for subject in image.subjects if digest_text(subject) == digest), None)
+        if artifact is None:
+            continue
+
+        is_best_match = is_unambiguous and (image, approved) in best_matches
+        has_right_tag = requested.tag == approved.tag or tag_fits(requested.tag, request.version)
+        is_consistent = is_best_match and has_right_tag
+        require(renamed or is_consistent, "artifact.renamed", release=release, name=image.address)
+        return image, artifact
+
     raise QuorumsealError("artifact.other", release=release)
+
+
+def _find_best_matches(requested: ImageReference, images: list[_ApprovedImage]) -> list[_ApprovedImage]:
+    """Return the images that are most similar to a reference, among those with the same last path part."""
+    name = _last_part(requested)
+    same_name = [(image, approved) for image, approved in images if _last_part(approved) == name]
+    best = max((_similarity(requested, approved) for _, approved in same_name), default=None)
+    return [(image, approved) for image, approved in same_name if _similarity(requested, approved) == best]
 
 
 def _last_part(reference: ImageReference) -> str:

@@ -74,10 +74,12 @@ class VerificationResult(Frozen):
     @property
     def platform_signed(self) -> tuple[str, ...]:
         """The paths of the files that no quorum approved, and that only the release key vouches for."""
+        if not self.copied_by:
+            return ()
+
         approved = set(self.request.artifacts)
         pairs = zip(self.files, self.release.artifacts, strict=True)
-        unapproved = (file.path for file, subject in pairs if subject not in approved)
-        return tuple(unapproved) if self.copied_by else ()
+        return tuple(file.path for file, subject in pairs if subject not in approved)
 
     @property
     def post_quantum(self) -> bool:
@@ -111,13 +113,18 @@ class VerificationResult(Frozen):
 
         The mark is in the policy's free-form notes, because the signed format has no concept of a demo.
         """
-        return (self.release.commit.ceremony.policy.notes or {}).get("drill") is True
+        notes = self.release.commit.ceremony.policy.notes or {}
+        return notes.get("drill") is True
 
     @property
     def warnings(self) -> tuple[str, ...]:
         """Sentences that the consumer should read even though verification succeeded."""
-        demo = ("This is a demo release. One person holds all the keys.",) if self.is_demo else ()
-        return (*demo, *([_RETIRED_ROOT] if self.has_dangerous_root else []), *self.trust_context.warnings)
+        warnings = []
+        if self.is_demo:
+            warnings.append("This is a demo release. One person holds all the keys.")
+        if self.has_dangerous_root:
+            warnings.append(_RETIRED_ROOT)
+        return (*warnings, *self.trust_context.warnings)
 
     @property
     def approvals(self) -> dict[str, tuple[str, ...]]:

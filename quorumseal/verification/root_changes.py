@@ -23,19 +23,23 @@ def has_dangerous_root(release: VerifiedRelease, bundle: bytes, context: TrustCo
     newest = release.newest_policy.root
     if oldest == newest:
         return False
+
     # The kernel has verified the roots of whichever file has the newest root, but not those of the other.
-    is_in_status = context.status is not None and context.status.policy.root == newest
-    signed = (
-        read_file(context.status_data, StatusFile) if is_in_status else read_file(bundle, Bundle)
-    ).signed
+    if context.status is not None and context.status.policy.root == newest:
+        signed = read_file(context.status_data, StatusFile).signed
+    else:
+        signed = read_file(bundle, Bundle).signed
     if oldest not in signed.root_digests:
         return True
-    roots = [read_payload(root.payload, Root) for root in signed.roots[signed.root_digests.index(oldest) :]]
-    # An organization renews a root unchanged to abandon a successor that was signed but never adopted.
-    return any(
-        (old.signers, old.quorum) == (new.signers, new.quorum) or _has_retired_quorum(old, roots[-1])
-        for old, new in pairwise(roots)
-    )
+
+    start = signed.root_digests.index(oldest)
+    roots = [read_payload(envelope.payload, Root) for envelope in signed.roots[start:]]
+    for old, new in pairwise(roots):
+        # An organization renews a root unchanged to abandon a successor that was signed but never adopted.
+        is_unchanged = old.signers == new.signers and old.quorum == new.quorum
+        if is_unchanged or _has_retired_quorum(old, roots[-1]):
+            return True
+    return False
 
 
 def _has_retired_quorum(old: Root, newest: Root) -> bool:

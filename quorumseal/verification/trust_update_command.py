@@ -87,6 +87,7 @@ def run(options: Options) -> int:
         error.lead = "" if exit_code_of(error.code) is ExitCode.USAGE else "Nothing was changed"
         error.warnings += warnings
         raise
+
     warnings += _describe_omitted(update)
     if options.json:
         print_json({**_update_json(update, at=at), "warnings": warnings})
@@ -111,9 +112,11 @@ def update_trust(
     """
     data = _get_status(status_path, read_trust_file(trust_path))
     name = status_path or FETCHED_STATUS_NAME
+
     # The trust file is read again, so that a server that stalls cannot make this run undo another update.
     before = read_trust_file(trust_path)
     trust = replace(before, post_quantum_required=True) if require_post_quantum else before
+
     offered = open_status_file(data, name, trust)
     saved = read_saved_status(trust_path, trust)
     saved_path = saved_status_path(trust_path)
@@ -126,9 +129,12 @@ def update_trust(
 
     # An omitted revocation must neither be forgotten nor stop the update. If it stopped the update, one
     # forged revocation would keep the consumer on a root of trust whose keys have since been retired.
-    known = offered.revocations.union(trust.revocations or (), saved.revocations if saved else ())
+    known = offered.revocations.union(trust.revocations or ())
+    if saved:
+        known |= saved.revocations
     omitted = [outcome for outcome in known - status.revocations if _is_in_effect(outcome, at)]
-    kept = _choose_to_keep(omitted, listed=frozenset(before.revocations or ()))
+    listed = before.revocations or ()
+    kept = _choose_to_keep(omitted, listed=frozenset(listed))
     trust = replace(trust, revocations=kept or None)
     updated = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
 
@@ -136,13 +142,12 @@ def update_trust(
     # contains them is replaced, and the new status file also verifies under the old root of trust. Symbolic
     # links are followed, because both files belong to the consumer and were read through the same links.
     if status is offered:
-        if trust.revocations:
-            _write_trust(
-                trust_path, replace(trust, revocations=(*trust.revocations, *(before.revocations or ())))
-            )
+        if kept:
+            _write_trust(trust_path, replace(trust, revocations=kept + listed))
         replace_file(os.path.realpath(saved_path), data)
-    if updated != before or trust.revocations:
+    if updated != before or kept:
         _write_trust(trust_path, updated)
+
     return TrustUpdate(before=before, after=updated, status=status, forgotten=len(omitted) - len(kept))
 
 
@@ -158,8 +163,9 @@ def _choose_to_keep(omitted: list[Outcome], *, listed: frozenset[Outcome]) -> tu
 
 
 def _write_trust(path: str, trust: TrustFile) -> None:
-    data = (json.dumps({"_type": TrustFile.TYPE, **trust.to_json()}, indent=2) + "\n").encode()
-    replace_file(os.path.realpath(path), data)
+    document = {"_type": TrustFile.TYPE, **trust.to_json()}
+    text = json.dumps(document, indent=2) + "\n"
+    replace_file(os.path.realpath(path), text.encode())
 
 
 def _get_status(path: str | None, trust: TrustFile) -> bytes:
@@ -177,11 +183,17 @@ def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus | None, trust:
     If post-quantum proofs are required, a saved status that is not post-quantum never wins, since it could be
     forged.
     """
-    if saved is None or (trust.post_quantum_required and not saved.is_post_quantum):
+    if saved is None:
         return offered
+    if trust.post_quantum_required and not saved.is_post_quantum:
+        return offered
+
     merged = merge_statuses([offered, saved])
     require(offered.follows(saved), "policy.too_old")
-    return offered if replace(offered, revocations=merged.revocations) == merged else saved
+
+    # Apart from its revocations, the merged status is the newer of the two.
+    is_offered_newest = replace(offered, revocations=merged.revocations) == merged
+    return offered if is_offered_newest else saved
 
 
 def _describe_omitted(update: TrustUpdate) -> tuple[str, ...]:
@@ -191,11 +203,16 @@ def _describe_omitted(update: TrustUpdate) -> tuple[str, ...]:
             f"The newest status file omits {update.forgotten} more revocations than your trust file can hold"
         )
         return (f"{problem}, and they no longer apply. Notify {update.after.organization} immediately.",)
+
     added = set(update.after.revocations or ()).difference(update.before.revocations or ())
-    revoked = sorted(f"{lost.product} {lost.version}" for outcome in added if (lost := outcome.revocation))
+    revocations = [outcome.revocation for outcome in added if outcome.revocation]
+    revoked = sorted(f"{revocation.product} {revocation.version}" for revocation in revocations)
     if not revoked:
         return ()
-    releases = revoked[0] + (f" and {len(revoked) - 1} more" if revoked[1:] else "")
+
+    releases = revoked[0]
+    if len(revoked) > 1:
+        releases += f" and {len(revoked) - 1} more"
     advice = f"Your trust file now lists it, so it still applies. Notify {update.after.organization}."
     return (f"The newest status file omits a revocation that you have seen ({releases}). {advice}",)
 
@@ -204,18 +221,21 @@ def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, a
     screen = Screen(sys.stdout)
     status = update.status
     organization = update.after.organization
+
     verb = "already pins" if update.after == update.before else "now pins"
     headline = f"{shell_quote(path)} {verb} this root of trust and policy for {organization}:"
     screen.say(Severity.PROVED, headline)
     screen.facts([("root", status.policy.root), ("policy", status.policy.digest)])
     if update.after.post_quantum_required:
         screen.say(Severity.FACT, "This trust file accepts only post-quantum proofs.")
+
     when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
     screen.say(
         Severity.FACT, f"Revocations up to {when} are saved in {shell_quote(saved_status_path(path))}."
     )
     for warning in warnings:
         screen.say(Severity.WARNING, warning)
+
     advice = f"Compare both digests with a second source at {organization}."
     screen.say(Severity.UNKNOWN, f"Quorumseal cannot confirm that other users see the same policy. {advice}")
 

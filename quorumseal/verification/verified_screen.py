@@ -8,6 +8,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import plain
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.status_file import check_fresh
+from quorumseal.kernel.tally import Tally
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.error_screen import fact_text
@@ -20,11 +21,27 @@ from quorumseal.verification.verify import describe_paths
 
 def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[str]) -> None:
     """Show which release the files belong to, who approved it, and any waived checks or renamed files."""
-    release = verified.release
+    _draw_headline(screen, verified, paths)
+    _draw_approvers(screen, verified.release.tally)
+
+    if verified.statement:
+        # A directory may contain these two files although neither the user nor the release names them.
+        proofs = f"{shell_quote(verified.bundle)} and {shell_quote(verified.statement)}"
+        screen.say(Severity.FACT, f"{proofs} were used as proof, and are not part of the release.")
+    if verified.post_quantum:
+        screen.say(Severity.PROVED, "This proof is post-quantum.")
+    if waivers := verified.request.waivers:
+        screen.say(Severity.WARNING, f"These checks were waived: {', '.join(sorted(waivers))}")
+
+    _draw_name_notes(screen, verified)
+
+
+def _draw_headline(screen: Screen, verified: VerificationResult, paths: Sequence[str]) -> None:
     organization = verified.trust_context.trust.organization
-    what = f"{describe_paths(paths)} is" if len(paths) == 1 else f"{len(verified.files):,} files are from"
-    what = f"{what} {verified.product} {verified.version}"
-    day = day_text(release.commit.entry.at)
+    day = day_text(verified.release.commit.entry.at)
+    subject = f"{describe_paths(paths)} is" if len(paths) == 1 else f"{len(verified.files):,} files are from"
+    what = f"{subject} {verified.product} {verified.version}"
+
     if until := verified.provisional_until:
         screen.say(
             Severity.WARNING,
@@ -39,23 +56,20 @@ def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[
     else:
         screen.say(Severity.PROVED, f"Verified: {what}, approved by {organization} on {day}.")
 
+
+def _draw_approvers(screen: Screen, tally: Tally) -> None:
     def person(name: str) -> str:
-        return f"{name} (by passkey)" if name in release.tally.by_passkey else name
+        return f"{name} (by passkey)" if name in tally.by_passkey else name
 
     labels = {"everyone": "any person"}  # Readers take "everyone" to mean that all people approved.
     screen.facts(
-        (labels.get(seat.role, seat.role), ", ".join(map(person, seat.signers)))
-        for seat in release.tally.seats
+        (labels.get(seat.role, seat.role), ", ".join(map(person, seat.signers))) for seat in tally.seats
     )
-    if verified.statement:
-        # A directory may contain these two files although neither the user nor the release names them.
-        proofs = f"{shell_quote(verified.bundle)} and {shell_quote(verified.statement)}"
-        screen.say(Severity.FACT, f"{proofs} were used as proof, and are not part of the release.")
-    if verified.post_quantum:
-        screen.say(Severity.PROVED, "This proof is post-quantum.")
-    if waivers := verified.request.waivers:
-        screen.say(Severity.WARNING, f"These checks were waived: {', '.join(sorted(waivers))}")
-    for file, artifact in zip(verified.files, release.artifacts, strict=True):
+
+
+def _draw_name_notes(screen: Screen, verified: VerificationResult) -> None:
+    """Point out each image that was named by its tag, and each file that was approved under another name."""
+    for file, artifact in zip(verified.files, verified.release.artifacts, strict=True):
         if artifact.uri and "@" not in file.path:
             reference = shell_quote(f"{file.path}@sha256:{file.sha256.hex()}")
             screen.command("A tag can be moved to another image, so pull this image by digest:", reference)
@@ -73,6 +87,7 @@ def draw_trust_updates(screen: Screen, results: Sequence[VerificationResult]) ->
         for verified in results
         if verified.release.newest_policy.root != verified.trust_context.trust.root
     }
+
     for command, verified in outdated.items():
         organization = verified.trust_context.trust.organization
         if not verified.has_dangerous_root:
@@ -115,6 +130,7 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
         for signed in ceremony.decisions
         if isinstance(signed.decision, Approval)
     ]
+
     result: dict[str, object] = {
         "verified": True,
         "product": verified.product,

@@ -60,6 +60,7 @@ def verify(
     """
     if at is not None and at.utcoffset() is None:
         raise ValueError("at must have a time zone")
+
     options = VerifyOptions(
         bundle=None if bundle is None else os.fspath(bundle),
         status=None if status is None else os.fspath(status),
@@ -82,6 +83,7 @@ def verify_paths(
     """Verify files or directories against the trust file at ``trust``, reporting the progress of hashing."""
     if not paths:
         raise UserFacingError("usage.arguments", "No path was specified", "Specify a file or a directory.")
+
     excluded = [path for path in (trust, options.bundle, options.status) if path is not None]
     directory = directory_of(paths[0])
     with _prefix_errors(describe_paths(paths)):
@@ -91,6 +93,7 @@ def verify_paths(
             from quorumseal.verification.platform_signed import verify_platform_signed_files
 
             return verify_platform_signed_files(paths, excluded, context, options, progress)
+
         try:
             files = hash_files(find_files(paths, excluded=excluded), progress)
             return verify_hashed_files(files, directory, context, options)
@@ -134,6 +137,11 @@ def _prefix_errors(subject: str) -> Iterator[None]:
     try:
         yield
     except UserFacingError as error:
-        leads = {ExitCode.USAGE: "", ExitCode.CANNOT_TELL: f"Cannot determine whether {subject} may be used"}
-        error.lead = leads.get(exit_code_of(error.code), f"Do not use {subject}")
+        match exit_code_of(error.code):
+            case ExitCode.USAGE:
+                error.lead = ""
+            case ExitCode.CANNOT_TELL:
+                error.lead = f"Cannot determine whether {subject} may be used"
+            case _:
+                error.lead = f"Do not use {subject}"
         raise
