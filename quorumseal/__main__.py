@@ -22,6 +22,7 @@ def main() -> None:
         import msgspec  # noqa: F401
 
         del sys.modules["typing_extensions"]
+
     from quorumseal.cli.main import entry
 
     entry()

@@ -173,8 +173,13 @@ class UserFacingError(QuorumsealError):
     def to_json(self) -> dict[str, object]:
         """Return the error in the form that ``--json`` prints."""
         next_step = f"{self.next_step} {self.command}".rstrip()
-        message = {"reason": self.reason, "next_step": next_step, "warnings": self.warnings}
-        return {**self.identifiers(), "exit": int(exit_code_of(self.code)), **message}
+        return {
+            **self.identifiers(),
+            "exit": int(exit_code_of(self.code)),
+            "reason": self.reason,
+            "next_step": next_step,
+            "warnings": self.warnings,
+        }
 
 
 def quoted(text: str, *, limit: int = MAX_QUOTED_CHARS) -> str:

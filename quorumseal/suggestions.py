@@ -23,11 +23,15 @@ _SYNONYMS: Final = {
 
 def find_suggestion(unknown: str, choices: Collection[str]) -> str | None:
     """Return the choice that the user probably meant to type instead of ``unknown``, or None."""
-    if (synonym := _SYNONYMS.get(unknown)) in choices:
+    synonym = _SYNONYMS.get(unknown)
+    if synonym in choices:
         return synonym
+
     scores = {choice: _similarity(_normalize(unknown), _normalize(choice)) for choice in sorted(choices)}
     best = max(scores, key=scores.__getitem__, default=None)
-    return best if best and scores[best] >= _MIN_SIMILARITY else None
+    if best and scores[best] >= _MIN_SIMILARITY:
+        return best
+    return None
 
 
 def did_you_mean(unknown: str, choices: Collection[str]) -> str:
@@ -36,7 +40,9 @@ def did_you_mean(unknown: str, choices: Collection[str]) -> str:
     The choices are displayed without escaping, so they must be validated names. There is no question if
     ``unknown`` is itself a choice, because the error then has another cause.
     """
-    meant = None if unknown in choices else find_suggestion(unknown, choices)
+    if unknown in choices:
+        return ""
+    meant = find_suggestion(unknown, choices)
     return f"Did you mean {meant}? " if meant else ""
 
 
@@ -48,7 +54,9 @@ def _similarity(typed: str, choice: str) -> float:
     shorter, longer = sorted((typed, choice), key=len)
     # A prefix can reverse the meaning, as in "unblock", "disapprove", and "no-passphrase".
     has_prefix = longer.endswith(shorter) and len(longer) > len(shorter) + 1
-    if has_prefix or typed.startswith("no-") != choice.startswith("no-"):
+    is_negated = typed.startswith("no-") != choice.startswith("no-")
+    if has_prefix or is_negated:
         return 0
+
     is_swapped = sorted(typed) == sorted(choice)
     return 1 if is_swapped else SequenceMatcher(None, typed, choice).ratio()
