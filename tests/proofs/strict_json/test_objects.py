@@ -180,3 +180,11 @@ def test_a_field_with_a_json_name_is_refused_under_its_attribute_name() -> None:
     Renamed.read(fields)
     with refuses(FormatError, "duration_seconds is not a known field"):
         fields.require_all_read()
+
+
+def test_a_list_below_its_minimum_is_refused_without_naming_a_maximum_if_it_has_none() -> None:
+    class Team(JsonObject):
+        members: Annotated[tuple[Name, ...], Bounds(2)]
+
+    with refuses(FormatError, "expected 2 or more items"):
+        Team.read(FieldReader({"members": ["bob"]}))
