@@ -39,14 +39,17 @@ def request_as_job(
     With ``print_audience``, only print the audience (the ``aud`` claim) that the job's token must have. The
     job never asks the coordinator for the organization's name, because the coordinator could name another.
     """
-    if not (parts := _ADDRESS.fullmatch(address)):
+    parts = _ADDRESS.fullmatch(address)
+    if not parts:
         reason = "A CI job needs --as-job ORGANIZATION@HOST:PORT, which can end in /FINGERPRINT"
         next_step = 'To see the value to use, run "quorumseal doctor" on the coordinator.'
         raise UserFacingError("usage.arguments", reason, next_step)
+
     files, artifacts = collect_artifacts(options)
     check_approvable(files, None)
     evidence = gather_evidence(options.evidence)
     uploads = select_uploads(options, files)
+
     product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
     params = JobRequestParams(
@@ -57,12 +60,15 @@ def request_as_job(
         evidence=digests,
         ticket=options.ticket,
     )
+
     if not print_audience:
         listed = [canonical_json(subject.to_json()) for subject in artifacts]
         message = RequestReleaseForJobRequest(
             artifacts=listed, evidence=evidence, ticket=options.ticket or ""
         )
-        _send(parts["hosts"], bytes.fromhex(parts["fingerprint"] or ""), params, message, uploads)
+        fingerprint = bytes.fromhex(parts["fingerprint"] or "")
+        _send(parts["hosts"], fingerprint, params, message, uploads)
+
     screen = Screen(sys.stdout)
     if options.json:
         print_json({"done": True, "audience": params.audience})
@@ -83,6 +89,7 @@ def _send(
     token = os.environ.get("QUORUMSEAL_TOKEN") or _fetch_github_token(params.audience)
     if not re.fullmatch(rf"[\w.-]{{1,{_MAX_TOKEN_BYTES}}}", token, re.ASCII):
         raise _no_token("the value that the job received is not a valid token")
+
     authorization = f"Job {params.product}@{params.version} {token}"
     try:
         may_upload = start_for_job(address, fingerprint, authorization, message, uploads)
@@ -93,6 +100,7 @@ def _send(
         command = f"quorumseal cancel {params.product}@{params.version}"
         next_step = "Cancel that request with this command, then run the job again:"
         raise UserFacingError(error.code, reason, next_step, command=command) from None
+
     if uploads and not may_upload:
         warning = (
             "Nothing was uploaded, because this token was already used. If files are missing, rerun the job."
@@ -104,9 +112,8 @@ def _fetch_github_token(audience: str) -> str:
     try:
         url = parse_http_url(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
         login = {"Authorization": f"Bearer {os.environ['ACTIONS_ID_TOKEN_REQUEST_TOKEN']}"}
-        response = HttpClient(seconds=MAX_FETCH_SECONDS).call(
-            "GET", url, login, max_bytes=2 * _MAX_TOKEN_BYTES
-        )
+        client = HttpClient(seconds=MAX_FETCH_SECONDS)
+        response = client.call("GET", url, login, max_bytes=2 * _MAX_TOKEN_BYTES)
         return FieldReader(read_json(response.body)).text("value")
     except KeyError:
         raise _no_token("the CI provider did not supply one") from None

@@ -46,28 +46,34 @@ def run(options: Options) -> int:
     with open_context(options) as context:
         ceremony = context.choose_group(options.release, options.request)[0]
         context.check_open(ceremony)
+
         settings = require_settings(context.agent.state.policy)
         added = settings.deadline if options.deadline is None else options.deadline
         deadline = ceremony.deadline + added
-        until = context.record(options.release).verdict.ratify_by
+        ratify_by = context.record(options.release).verdict.ratify_by
         if options.deadline is None:
-            limits = (
-                limit for limit in (ceremony.request.expires, until) if limit and limit > ceremony.deadline
-            )
-            deadline = min([deadline, *limits])
+            # Only the default is shortened to fit. A duration that the user chose is never changed.
+            for limit in (ceremony.request.expires, ratify_by):
+                if limit and limit > ceremony.deadline:
+                    deadline = min(deadline, limit)
+
         draft = Extension(
             signer=context.name, signed_at=now(), request=ceremony.request.digest, deadline=deadline
         )
-        if until and until < deadline and ceremony.request.action is Action.RELEASE:
-            reason = f"The ratification is due by {time_text(until)}, when the break-glass release expires"
+        if ratify_by and ratify_by < deadline and ceremony.request.action is Action.RELEASE:
+            reason = (
+                f"The ratification is due by {time_text(ratify_by)}, when the break-glass release expires"
+            )
             next_step = "An extension cannot postpone that. To see who has not approved yet, run:"
             command = context.command(f"show {options.release.argument}")
             raise UserFacingError("request.deadline", reason, next_step, cause="extension", command=command)
         check_draft(context.agent, draft)
+
         subject = describe_request(ceremony.request)
         later = time_text(deadline)
         context.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony.deadline)}.")
         context.screen.line(f"Extend the deadline to {later}?")
         confirm(yes=options.yes)
+
         sign_and_send(context.agent, draft)
         return context.finish(options.release, f"You extended the deadline to {later}.")

@@ -2,6 +2,7 @@
 """Implements ``quorumseal publish``, which tells the publishers to deliver an approved release now."""
 
 from argparse import ArgumentParser
+from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.artifacts.local_copies import find_artifacts
@@ -54,37 +55,52 @@ def run(options: Options) -> int:
     release = options.release
     with open_context(options) as context:
         agent = context.agent
-        ceremony = (approved_releases(agent.history, release) or context.ceremonies(release))[-1]
+        ceremonies = approved_releases(agent.history, release) or context.ceremonies(release)
+        ceremony = ceremonies[-1]
         request = ceremony.request
         draft = GoAhead(
             signer=context.name, signed_at=now(), request=request.digest, policy=agent.state.policy.digest
         )
+
         deliveries = deliveries_of(ceremony, agent.state, agent.history, at=now())
         if deliveries and all(delivery.state is DeliveryState.DELIVERED for delivery in deliveries):
             return context.finish(release, f"{release} has already been delivered, so nothing was signed.")
+
         check_draft(agent, draft)
-        if not (wanted := [delivery for delivery in deliveries if _can_proceed(delivery)]):
-            causes = (REASONS[delivery.reason][1] for delivery in deliveries if delivery.reason)
-            reason = f"{release} cannot be delivered, because {next(causes, 'the release was revoked')}"
-            command = context.command(f"show {release.argument}")
-            next_step = "Nothing was signed. To see the release's status, run:"
-            if any(delivery.reason is DeliveryReason.NEW_TARGET for delivery in deliveries):
-                command = _request_command(context, release)
-                next_step = "Nothing was signed. To have it approved for every target, a requester can run:"
-            raise UserFacingError(
-                "delivery.not_possible", reason, next_step, cause="stopped", command=command
-            )
+        possible = [delivery for delivery in deliveries if _can_proceed(delivery)]
+        if not possible:
+            raise _undeliverable_error(context, release, deliveries)
+
         files = find_artifacts(request, options.files, (), progress_meter("Hashing"))
-        if other := [file for file in files if not file.matches]:
-            reason = f"{shell_quote(other[0].path)} differs from the file that was approved"
+        if mismatched := [file for file in files if not file.matches]:
+            reason = f"{shell_quote(mismatched[0].path)} differs from the file that was approved"
             raise UserFacingError("artifact.other", reason, "Nothing was signed. Specify the approved files.")
-        _confirm(context, ceremony, wanted, options)
+
+        _confirm(context, ceremony, possible, options)
+
         for file in files:
             upload_artifact(
                 agent.transport, request.digest, file.sha256, file.path, progress_meter("Uploading")
             )
         sign_and_send(agent, draft)
         return context.finish(release, f"You asked the publisher to deliver {release}.")
+
+
+def _undeliverable_error(
+    context: CommandContext, release: ReleaseId, deliveries: Sequence[Delivery]
+) -> UserFacingError:
+    """Return the error that says why a go-ahead would help none of the deliveries."""
+    causes = (REASONS[delivery.reason][1] for delivery in deliveries if delivery.reason)
+    cause = next(causes, "the release was revoked")
+    reason = f"{release} cannot be delivered, because {cause}"
+
+    if any(delivery.reason is DeliveryReason.NEW_TARGET for delivery in deliveries):
+        next_step = "Nothing was signed. To have it approved for every target, a requester can run:"
+        command = _request_command(context, release)
+    else:
+        next_step = "Nothing was signed. To see the release's status, run:"
+        command = context.command(f"show {release.argument}")
+    return UserFacingError("delivery.not_possible", reason, next_step, cause="stopped", command=command)
 
 
 def _request_command(context: CommandContext, release: ReleaseId) -> str:
@@ -98,8 +114,13 @@ def _request_command(context: CommandContext, release: ReleaseId) -> str:
 
 def _can_proceed(delivery: Delivery) -> bool:
     """Return whether a go-ahead would let the publisher deliver to a target, or keep it able to."""
-    waiting = DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED, DeliveryState.REFUSED
-    return delivery.state in (*waiting, DeliveryState.NEEDS_PUBLISH)
+    return delivery.state in (
+        DeliveryState.PENDING,
+        DeliveryState.DELIVERING,
+        DeliveryState.FAILED,
+        DeliveryState.REFUSED,
+        DeliveryState.NEEDS_PUBLISH,
+    )
 
 
 def _confirm(
@@ -108,10 +129,13 @@ def _confirm(
     """Ask for confirmation, with a warning if the approvals may come from people who have since left."""
     screen = context.screen
     request = ceremony.request
-    approvers = [name for seat in count(ceremony.ceremony, ceremony.policy).seats for name in seat.signers]
+    tally = count(ceremony.ceremony, ceremony.policy)
+    approvers = [name for seat in tally.seats for name in seat.signers]
     approved = f"approved {request.product} {request.version} on {time_text(ceremony.chain[-1].entry.at)}"
     screen.say(Severity.FACT, f"{', '.join(approvers)} {approved}.")
-    if not count(ceremony.ceremony, context.agent.state.policy).is_approved:
+
+    current_tally = count(ceremony.ceremony, context.agent.state.policy)
+    if not current_tally.is_approved:
         screen.say(
             Severity.WARNING, "Under the current policy, this request and its approvals are not enough."
         )
@@ -122,6 +146,7 @@ def _confirm(
             raise UserFacingError(
                 "review.warnings", reason, "To publish despite the warning:", command=command
             )
+
     screen.line("Deliver it to these targets now? A delivery to a registry cannot be undone.")
     screen.facts((delivery.target.name, visible(delivery.target.location or "")) for delivery in deliveries)
     confirm(yes=options.yes)

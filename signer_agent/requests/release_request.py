@@ -18,6 +18,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
 from quorumseal.record.next_steps import REPEATING_ACTIONS, PendingAction
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
@@ -92,35 +93,53 @@ def request_release(
     agent = context.agent
     groups = visible_groups(context, release, options, duties=REPEATING_ACTIONS)
     regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
+
     has_details = options.evidence or options.ticket or options.deadline
-    if regular and not (options.has_files or has_details or options.waive or lift or person):
+    describes_request = options.has_files or has_details or options.waive or lift or person
+    if regular and not describes_request:
         return _join(context, regular[0], options)
+
     params, files = gather_release(context, options, Action.RELEASE)
     params = replace(params, lift=lift, on_behalf_of=person)
     draft = draft_request(agent, params, at=now()).request
     if find_same_request(agent, params, draft):
         return submit_request(context, params, files, options)
-    for ceremony in regular if not has_details else ():
-        if ceremony.request.signer != context.name and has_same_content(ceremony.request, draft):
-            return _join(context, ceremony, options)
+
+    if not has_details:
+        joinable = _find_joinable(context, regular, draft)
+        if joinable is not None:
+            return _join(context, joinable, options)
+
     rivals = [group for group in groups if not can_escalate(group[0].request, draft)]
     params = replace(params, replaces=choose_replaced(context, rivals, options))
     return submit_request(context, params, files, options)
+
+
+def _find_joinable(
+    context: CommandContext, regular: Sequence[CeremonyState], draft: Request
+) -> CeremonyState | None:
+    """Return someone else's open request that has the same files, waivers, and lifts as a draft."""
+    for ceremony in regular:
+        if ceremony.request.signer != context.name and has_same_content(ceremony.request, draft):
+            return ceremony
+    return None
 
 
 def _join(context: CommandContext, ceremony: CeremonyState, options: ReleaseRequestOptions) -> int:
     """Do for an open request what a new request would have done, which may include approving it."""
     agent = context.agent
     request = ceremony.request
-    release = ReleaseId.of(ceremony.request)
-    if error := check_job_token(agent, request, read_evidence(agent, ceremony)).error:
-        raise error
+    token = check_job_token(agent, request, read_evidence(agent, ceremony))
+    if token.error:
+        raise token.error
+
     result = describe_existing(context, request)
     # A script that only means to request must never approve what someone else has requested.
     is_unseen = options.yes and context.name not in request.requesters
     may_approve = options.has_files and not options.no_approve and not is_unseen
     if not (may_approve and can_approve_as_requester(agent, request)):
-        return context.finish(release, result, {"request": request.digest})
+        return context.finish(ReleaseId.of(request), result, {"request": request.digest})
+
     context.screen.say(Severity.FACT, result)
     sources = ArtifactSources(paths=tuple(options.files))
     return approve(context, [ceremony], sources, ApprovalOptions.of(options))
@@ -146,12 +165,15 @@ def visible_groups(
     groups = context.open_groups(release)
     if OTHER_REQUEST in ApprovalOptions.of(options).accepted_warnings:
         groups = [_signed_by(context.name, group) for group in groups]
-    elif groups and not options.has_files and (files := _find_files_to_repeat(context, release, duties)):
-        # A rival must not keep an author from repeating their work. The review warns about the rival.
-        groups = [
-            group if set(group[0].request.artifacts) == files else _signed_by(context.name, group)
-            for group in groups
-        ]
+    elif groups and not options.has_files:
+        files = _find_files_to_repeat(context, release, duties)
+        if files:
+            # A rival must not keep an author from repeating their work. The review warns about the rival.
+            groups = [
+                group if set(group[0].request.artifacts) == files else _signed_by(context.name, group)
+                for group in groups
+            ]
+
     return [group for group in groups if group]
 
 
@@ -188,25 +210,33 @@ def choose_replaced(
     rivals = [group for group in rivals if not _may_be_decoy(context, group)]
 
     # Canceling a regular request ends its own emergencies, but not those of an earlier request that expired.
-    replaced = tuple(own for group in rivals for own in group if not escalates(own.request, group[0].request))
-    for first in replaced:
-        request = first.request
-        is_own = context.name in first.request.requesters
-        if is_own and not options.yes:
-            continue
-        who = "You already have" if is_own else f"{describe_requester(request)} already has"
-        reason = f"{who} an open request for {ReleaseId.of(request)}, with other files or details"
-        cancel = f"cancel {ReleaseId.of(request).argument} {request_option(request)}"
+    replaced = []
+    for group in rivals:
+        replaced += [ceremony for ceremony in group if not escalates(ceremony.request, group[0].request)]
+
+    for ceremony in replaced:
+        is_own = context.name in ceremony.request.requesters
+        if options.yes or not is_own:
+            raise _open_request_error(context, ceremony, is_own=is_own)
+    return tuple(replaced)
+
+
+def _open_request_error(context: CommandContext, rival: CeremonyState, *, is_own: bool) -> UserFacingError:
+    """Return the error that says how to get past an open request that is not replaced automatically."""
+    request = rival.request
+    who = "You already have" if is_own else f"{describe_requester(request)} already has"
+    reason = f"{who} an open request for {ReleaseId.of(request)}, with other files or details"
+
+    if is_own or has_veto(context.agent, request.action, request.product):
         next_step = "If that request is wrong, cancel it first:"
-        command = context.command(cancel)
-        if not is_own and not has_veto(context.agent, request.action, request.product):
-            next_step = (
-                f"One request is enough. If that one is wrong, ask {request.on_behalf_of or request.signer} "
-                "to cancel it. To compete with it instead:"
-            )
-            command = context.repeat_command(f"--accept-warnings {OTHER_REQUEST}")
-        raise UserFacingError("request.open_exists", reason, next_step, command=command)
-    return replaced
+        command = context.command(f"cancel {ReleaseId.of(request).argument} {request_option(request)}")
+    else:
+        next_step = (
+            f"One request is enough. If that one is wrong, ask {request.on_behalf_of or request.signer} "
+            "to cancel it. To compete with it instead:"
+        )
+        command = context.repeat_command(f"--accept-warnings {OTHER_REQUEST}")
+    return UserFacingError("request.open_exists", reason, next_step, command=command)
 
 
 def _may_be_decoy(context: CommandContext, group: Sequence[CeremonyState]) -> bool:
@@ -234,7 +264,8 @@ def gather_release(
         params = build_params(options, action, reused.request.artifacts)
         params = with_details_of(reused, params, context.agent)
 
-    return replace(params, ticket=params.ticket or _find_approved_ticket(context, release)), files
+    ticket = params.ticket or _find_approved_ticket(context, release)
+    return replace(params, ticket=ticket), files
 
 
 def build_params(
@@ -266,9 +297,11 @@ def collect_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, t
         from signer_agent.review.images import resolve_images
 
         files = replace(files, images=resolve_images(options.image))
+
     # List the images first, because cosign displays only the first digest of an approval.
-    in_images = (artifact for image in files.images for artifact in image.requested.subjects)
-    artifacts = (*in_images, *(file.artifact for file in files.hashed))
+    image_artifacts = [artifact for image in files.images for artifact in image.requested.subjects]
+    file_artifacts = [file.artifact for file in files.hashed]
+    artifacts = (*image_artifacts, *file_artifacts)
     _check_unique_names(artifacts)
     return files, artifacts
 
@@ -279,7 +312,10 @@ def select_uploads(options: ReleaseRequestOptions, files: LocalArtifacts) -> dic
     Only files from the command line are ever uploaded. A command that repeats an earlier request could
     otherwise disclose embargoed files that were first requested with ``--no-upload``.
     """
-    uploads = {} if options.no_upload else {file.sha256: file.path for file in files.hashed}
+    if options.no_upload:
+        return {}
+
+    uploads = {file.sha256: file.path for file in files.hashed}
     fits = all(os.path.getsize(path) <= MAX_FILE_BYTES for path in uploads.values())
     require(fits, "storage.no_room", cause="file_size")
     return uploads
@@ -294,14 +330,11 @@ def _check_unique_names(artifacts: Sequence[Subject]) -> None:
 
 def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
     named = dict(sorted(assign_file_names(paths).items()))
-    check_names([*named])
-    hashes = hash_files([*named.values()], progress_meter("Hashing"))
-    hashed = (
-        HashedFile(
-            artifact=Subject(name=name, digest=Sha256(sha256=file.sha256)),
-            path=found.path,
-            sha256=file.sha256,
-        )
-        for (name, found), file in zip(named.items(), hashes, strict=True)
-    )
+    check_names(list(named))
+    hashes = hash_files(list(named.values()), progress_meter("Hashing"))
+
+    hashed = []
+    for (name, file), file_hash in zip(named.items(), hashes, strict=True):
+        artifact = Subject(name=name, digest=Sha256(sha256=file_hash.sha256))
+        hashed.append(HashedFile(artifact=artifact, path=file.path, sha256=file_hash.sha256))
     return LocalArtifacts(hashed=tuple(hashed))

@@ -57,14 +57,17 @@ def add_arguments(parser: ArgumentParser) -> None:
     """Declare the arguments of a signer's new request, and the options for a CI job."""
     add_release_argument(parser, optional=True)
     add_release_options(parser)
+
     add = parser.add_argument
     add("--lift", action="store_true", help="lift the revocations and holds that apply to this release")
     add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine signer, act for NAME")
+
     about = "in CI, send the request to ADDRESS with the job's OIDC token. A job can add only --evidence, "
     about += "--ticket, or --no-upload, so it always gets the policy's deadline"
     add("--as-job", metavar="ADDRESS", help=about)
     about = "with --as-job, only print the audience that the job's token needs"
     add("--print-audience", action="store_true", help=about)
+
     add_request_options(parser, reason_help="a description for the approvers", requires_reason=False)
 
 
@@ -114,10 +117,10 @@ def _repeat(context: CommandContext, release: ReleaseId, duty: Duty, options: Op
 
 
 def _request_as_job(options: Options) -> int:
-    has_more = _has_other_options(options, _JOB)
-    if has_more or not (options.release and options.has_files):
+    if _has_other_options(options, _JOB) or not options.release or not options.has_files:
         reason = "A CI job needs a release and files, and can add only --evidence, --ticket, or --no-upload"
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
+
     from signer_agent.requests.as_job import request_as_job  # Only a CI job needs the OIDC code.
 
     request_as_job(options.release, options, options.as_job or "", print_audience=options.print_audience)

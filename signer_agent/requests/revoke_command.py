@@ -4,7 +4,6 @@
 from argparse import ArgumentParser
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -93,14 +92,18 @@ def request_stop(options: Options, action: Action) -> int:
             ticket=options.ticket,
         )
         draft = draft_request(context.agent, params, at=now())
-        find_joinable = partial(_find_joinable, context, draft.request)
-        if not options.no_approve and (joined := find_joinable()):
-            return _join(context, joined, params, draft, options)
+
+        if not options.no_approve:
+            joinable = _find_joinable(context, draft.request)
+            if joinable:
+                return _join(context, joinable, params, draft, options)
 
         def find_simultaneous() -> list[Review]:
             """Skip requests without a decision. Their requesters will find the user's request instead."""
-            started = {digest for digest, own in context.agent.state.open_ceremonies.items() if own.decisions}
-            return [review for review in find_joinable() if review.request.digest in started]
+            open_ceremonies = context.agent.state.open_ceremonies
+            started = {digest for digest, ceremony in open_ceremonies.items() if ceremony.decisions}
+            reviews = _find_joinable(context, draft.request)
+            return [review for review in reviews if review.request.digest in started]
 
         return submit_request(context, params, LocalArtifacts(), options, find_simultaneous)
 
@@ -126,21 +129,25 @@ def _find_joinable(context: CommandContext, draft: Request) -> list[Review]:
     A request with a warning that the draft lacks may be a decoy, and must not get in the way of a real stop.
     """
     agent = context.agent
+    draft_review = review_request(agent, draft, LocalArtifacts(), {})
+    draft_codes = {finding.code for finding in draft_review.warnings}
+
     joinable = []
-    own = {found.code for found in review_request(agent, draft, LocalArtifacts(), {}).warnings}
     # The request that is closest to its quorum comes first.
     for ceremony in sorted(agent.history.ceremonies_like(draft), key=lambda other: -len(other.decisions)):
         request = ceremony.request
         is_colleagues = request.action is draft.action and request.signer != context.name
         if not (is_colleagues and is_awaited(context, ceremony)):
             continue
+
         review = review_ceremony(agent, ceremony, ArtifactSources())
         with suppress(QuorumsealError):
             check_may_approve(agent, draft_approval(agent, request), request)
-            codes = {found.code for found in review.warnings}
-            if {*request.artifacts} == {*draft.artifacts} and codes <= own:
+            codes = {finding.code for finding in review.warnings}
+            if set(request.artifacts) == set(draft.artifacts) and codes <= draft_codes:
                 joinable.append(review)
                 continue
+
         message = f"The open request by {request.signer} has other files or warnings. To review it, run:"
         agent.warn(message, command=context.command(f"review {ceremony.release} {request_option(request)}"))
     return joinable
@@ -161,17 +168,23 @@ def _join(
     review = joined[0]
     choices = ApprovalOptions.of(options)
     subject = describe_request(review.request)
-    digests = list[str]()
     approval = draft_checked_approval(context, review, choices)
+
     record = context.record(params.release)
     draw_review(context.screen, record, context.viewer, review.request.digest, review.findings)
+
     ends = record.request(review.request.digest).hold_ends
     until = f", which would end on {time_text(ends)}" if ends else ""
-    also = "If it still lacks a quorum, you also request it yourself, so that no one else can cancel it."
     question = f"Approve {subject}{describe_approval(approval)}{until}?"
     may_request = _may_request(context, draft)
-    comment = obtain_consent(context, f"{question} {also}" if may_request else question, review, choices)
+    if may_request:
+        question += (
+            " If it still lacks a quorum, you also request it yourself, so that no one else can cancel it."
+        )
+    comment = obtain_consent(context, question, review, choices)
+
     agent.open_signing_key()
+    digests: list[str] = []
     is_approver = False
     for other in joined:
         digests.append(other.request.digest)
@@ -183,14 +196,19 @@ def _join(
             agent.sync()
         if _is_approved(context, digests):
             break
+
     if may_request and not _is_approved(context, digests):
-        own = find_same_request(agent, params, draft.request) or send_request(agent, draft)
-        agent.resend(own)  # The request of an earlier run may not have reached the log.
-        digests.append(own.digest)
-        if can_approve_as_requester(agent, own) and not approved_roles(agent, own):
-            approve_sent(agent, own, approval, review, comment)
+        own_request = find_same_request(agent, params, draft.request)
+        if own_request is None:
+            own_request = send_request(agent, draft)
+        agent.resend(own_request)  # The request of an earlier run may not have reached the log.
+        digests.append(own_request.digest)
+
+        if can_approve_as_requester(agent, own_request) and not approved_roles(agent, own_request):
+            approve_sent(agent, own_request, approval, review, comment)
             is_approver = True
-    result = f"You {'approved' if is_approver else 'requested'} {subject}."
+
+    result = f"You approved {subject}." if is_approver else f"You requested {subject}."
     return context.finish(
         params.release, result, {"request": digests[0]}, requests=digests, shows_notified=True
     )
@@ -201,10 +219,11 @@ def _is_approved(context: CommandContext, digests: Sequence[str]) -> bool:
 
 
 def _may_request(context: CommandContext, draft: RequestDraft) -> bool:
-    with suppress(QuorumsealError):
+    try:
         check_draft(context.agent, draft.request)
-        return True
-    return False
+    except QuorumsealError:
+        return False
+    return True
 
 
 def _choose_artifacts(
@@ -218,12 +237,14 @@ def _choose_artifacts(
     released = approved_releases(context.agent.history, release)
     if not released:
         return ()
+
     request = released[-1].request
     sharing = {} if with_shared else find_shared_files(context.agent, request)
-    shared = frozenset[bytes]().union(*sharing.values())
-    own = tuple(subject for subject in request.artifacts if subject.digest.sha256 not in shared)
+    shared_hashes = {sha256 for hashes in sharing.values() for sha256 in hashes}
+    chosen = tuple(subject for subject in request.artifacts if subject.digest.sha256 not in shared_hashes)
+
     if sharing:
-        files = count_text(len(request.artifacts) - len(own), "file is", "files are")
+        files = count_text(len(request.artifacts) - len(chosen), "file is", "files are")
         excluded = f"{files} shared with {release.product} {names_text(sharing)} and will remain valid."
         context.screen.say(Severity.WARNING, f"{excluded} To include shared files, add --all-files.")
-    return own
+    return chosen

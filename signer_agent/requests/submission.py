@@ -85,8 +85,11 @@ def _read_ticket(text: str) -> str | None:
 def can_approve_as_requester(agent: Agent, request: Request) -> bool:
     """Return whether the signer could approve a request even if they had made it themselves."""
     rule = agent.find_rule(request)
+    if rule is None or not rule.requester_counts:
+        return False
+
     is_person = agent.settings.name in agent.state.policy.persons
-    return rule is not None and rule.requester_counts and is_person and bool(roles_in_quorum(agent, request))
+    return is_person and bool(roles_in_quorum(agent, request))
 
 
 def submit_request(
@@ -103,16 +106,18 @@ def submit_request(
     approval goes to those too, so that the approvals add up.
     """
     agent = context.agent
-    draft = draft_request(context.agent, params, at=now())
+    draft = draft_request(agent, params, at=now())
     earlier = find_same_request(agent, params, draft.request)
     request = earlier or draft.request
     subject = describe_request(draft.request)
+
     if earlier is None:
         check_new_request(agent, params, request)
     elif earlier.digest not in agent.state.open_ceremonies:
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
         agent.resend(earlier)
+
     # With --yes, nobody reads whose files a request reuses, and they could be an attacker's.
     is_unseen = options.yes and bool(params.origin)
     may_approve = not (options.no_approve or is_unseen) and can_approve_as_requester(agent, request)
@@ -123,25 +128,46 @@ def submit_request(
     review = without_replaced(review_request(agent, request, files, params.evidence), params)
     draw_request(context, params, review, _heading(context, request))
     note_files(context, request, is_read=not options.yes)
+
     if not approves:
         context.screen.line()
         confirm(yes=options.yes)
         cancel_replaced(agent, params)
-        return finish_request(context, params, send_request(agent, draft), f"You requested {subject}.")
+        request = send_request(agent, draft)
+        return finish_request(context, params, request, f"You requested {subject}.")
 
     choices = ApprovalOptions.of(options)
     approval = draft_checked_approval(context, review, choices)
+    question = _approval_question(request, approval, is_sent=earlier is not None)
+    comment = obtain_own_consent(context, question, review, choices)
+
+    cancel_replaced(agent, params)
+    if earlier is None:
+        request = send_request(agent, draft)
+    approve_sent(agent, request, approval, review, comment)
+    joined = _approve_simultaneous(context, find_simultaneous(), approval, comment)
+
+    result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
+    return finish_request(context, params, request, result, joined)
+
+
+def _approval_question(request: Request, approval: Approval, *, is_sent: bool) -> str:
     noun = "revocation" if request.action is Action.REVOKE else request.action
     roles = describe_approval(approval)
-    question = f"Request this {noun} and approve it{roles}?" if roles else f"Request and approve this {noun}?"
-    comment = obtain_own_consent(
-        context, f"Approve this {noun}{roles}?" if earlier else question, review, choices
-    )
-    cancel_replaced(agent, params)
-    request = earlier or send_request(agent, draft)
-    approve_sent(agent, request, approval, review, comment)
+    if is_sent:
+        return f"Approve this {noun}{roles}?"
+    if roles:
+        return f"Request this {noun} and approve it{roles}?"
+    return f"Request and approve this {noun}?"
+
+
+def _approve_simultaneous(
+    context: CommandContext, reviews: Sequence[Review], approval: Approval, comment: str | None
+) -> list[str]:
+    """Approve colleagues' equivalent requests, and return the digests of those that took the approval."""
+    agent = context.agent
     joined = []
-    for other in find_simultaneous():
+    for other in reviews:
         context.screen.say(
             Severity.FACT, f"Your approval also goes to the same request by {other.request.signer}."
         )
@@ -150,8 +176,7 @@ def submit_request(
             joined.append(other.request.digest)
         except QuorumsealError:  # The colleague has probably just completed the user's own request.
             agent.sync_if_possible()
-    result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
-    return finish_request(context, params, request, result, joined)
+    return joined
 
 
 def describe_existing(context: CommandContext, request: Request) -> str:
@@ -167,7 +192,10 @@ def check_new_request(agent: Agent, params: RequestParams, draft: Request) -> No
 
 def without_replaced(review: Review, params: RequestParams) -> Review:
     """Remove the warning about other open requests, if the new request replaces them."""
-    kept = (finding for finding in review.findings if not params.replaces or finding.code != OTHER_REQUEST)
+    if not params.replaces:
+        return review
+
+    kept = (finding for finding in review.findings if finding.code != OTHER_REQUEST)
     return replace(review, findings=tuple(kept))
 
 
@@ -192,9 +220,9 @@ def obtain_own_consent(
     # warnings only if the requester also used --yes or --accept-warnings.
     justification = options.reason if options.yes or options.accepted_warnings else None
     accepted = options.accepted_warnings | _IMPLICITLY_ACCEPTED
-    comment = obtain_consent(
-        context, question, review, replace(options, accepted_warnings=accepted, reason=justification)
-    )
+    own_options = replace(options, accepted_warnings=accepted, reason=justification)
+
+    comment = obtain_consent(context, question, review, own_options)
     return comment if review.warnings else None
 
 
@@ -207,8 +235,13 @@ def approve_sent(
 
 def _find_ratification_deadline(context: CommandContext, params: RequestParams) -> datetime | None:
     """Return when the break-glass release that this request would ratify expires, if there is one."""
-    earlier = ceremonies_of(context.agent.history, *params.release) if params.action is Action.RELEASE else []
-    return context.agent.record(earlier, {}).verdict.ratify_by if earlier else None
+    if params.action is not Action.RELEASE:
+        return None
+
+    earlier = ceremonies_of(context.agent.history, *params.release)
+    if not earlier:
+        return None
+    return context.agent.record(earlier, {}).verdict.ratify_by
 
 
 def finish_request(
@@ -218,6 +251,7 @@ def finish_request(
     if params.uploads:
         upload_release(context.agent.transport, request.digest, params.uploads)
         result += " The upload is complete."
+
     more = {"request": request.digest, "targets": plain(publication_targets(context.agent, request))}
     return context.finish(
         params.release, result, more, requests=[request.digest, *joined], shows_notified=True
@@ -229,7 +263,9 @@ def send_request(agent: Agent, draft: RequestDraft) -> Request:
     request = with_digest(replace(draft.request, signed_at=now()))
     if not agent.is_air_gapped:  # An air-gapped log has not changed, and lacks what was just signed.
         check_draft(agent, request)
-    agent.send(sign_draft(agent, request), draft.attachments)
+
+    envelope = sign_draft(agent, request)
+    agent.send(envelope, draft.attachments)
     return request
 
 
@@ -242,18 +278,26 @@ def draw_request(context: CommandContext, params: RequestParams, review: Review,
     screen = context.screen
     request = review.request
     screen.say(Severity.WAITING, heading)
-    origin = [("Files from", params.origin)] if params.origin else []
-    terms = () if request.action is Action.BREAK_GLASS else _terms(context, params, request)
-    facts = [
-        (label.ljust(len("Reason")), text) for label, text in (*origin, *_list_contents(request), *terms)
-    ]
+
+    facts = []
+    if params.origin:
+        facts.append(("Files from", params.origin))
+    facts += _list_contents(request)
+    if request.action is not Action.BREAK_GLASS:
+        facts += _terms(context, params, request)
+
+    # The labels are padded so that the reason lines up with the facts.
+    facts = [(label.ljust(len("Reason")), text) for label, text in facts]
     screen.facts(facts)
     if params.reason is not None:
-        screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
+        label_width = max(len(label) for label, _ in facts)
+        screen.quote(params.reason, label="Reason".ljust(label_width) + GAP)
+
     if earlier := ceremonies_of(context.agent.history, *params.release):
         draw_earlier_reasons(screen, context.agent.record(earlier), request.action)
     draw_own_findings(screen, review.findings)
     check_approvable(review.files, None)
+
     if params.uploads:
         screen.line()
         screen.line("The files will be uploaded. To keep them from the coordinator, add --no-upload.")
@@ -278,10 +322,14 @@ def _list_contents(request: Request) -> Iterator[tuple[str, str]]:
     notes = require_readable(request_notes(request))
     images = [shell_quote(image.address) for image in images_in(request.artifacts)]
     files = [quote_untrusted_name(subject.name) for subject in files_in(request.artifacts)]
+
     for label, names in ("Images", images), ("Files", files):
         if names:
             listed = names_text(names, limit=_MAX_SHOWN_FILES)
-            yield label, listed if request.action.releases else f"{listed} (in this and any other version)"
+            if not request.action.releases:
+                listed += " (in this and any other version)"
+            yield label, listed
+
     if evidence := [shell_quote(item.name) for item in notes.evidence]:
         yield "Evidence", names_text(evidence, limit=_MAX_SHOWN_FILES)
     if notes.ticket is not None:
@@ -292,7 +340,9 @@ def _list_contents(request: Request) -> Iterator[tuple[str, str]]:
 
 def _terms(context: CommandContext, params: RequestParams, request: Request) -> Iterator[tuple[str, str]]:
     notes = require_readable(request_notes(request))
-    yield "Requires", quorum_text(context.agent.quorum_for(request.action, request.product)).capitalize()
+    quorum = context.agent.quorum_for(request.action, request.product)
+    yield "Requires", quorum_text(quorum).capitalize()
+
     ratify_by = _find_ratification_deadline(context, params)
     if ratify_by and ratify_by < notes.deadline:
         yield "Deadline", f"{time_text(ratify_by)}, when the break-glass release expires"
