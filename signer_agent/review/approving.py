@@ -39,9 +39,13 @@ from signer_agent.review.local_artifacts import ArtifactSources, check_approvabl
 def choose_next(context: CommandContext, group: Sequence[CeremonyState]) -> CeremonyState:
     """Return a group's emergency if that waits for the signer, or else its first request."""
     emergency = choose_emergency(context, group)
-    if emergency is None or is_awaited(context, emergency):
-        return emergency or group[0]
-    return group[0] if is_awaited(context, group[0]) else emergency
+    if emergency is None:
+        return group[0]
+    if is_awaited(context, emergency):
+        return emergency
+    if is_awaited(context, group[0]):
+        return group[0]
+    return emergency
 
 
 def approve(
@@ -61,14 +65,19 @@ def approve(
     release = ReleaseId.of(request)
     subject = describe_request(request)
     is_emergency = request.action is Action.BREAK_GLASS
+
+    # 1. Check that an approval is needed and allowed.
     approved = approved_roles(agent, request)
     has_all_roles = is_emergency or options.roles <= approved
-    if approved and has_all_roles and (ceremony.ending is None or ceremony.is_committed):
+    is_open_or_approved = ceremony.ending is None or ceremony.is_committed
+    if approved and has_all_roles and is_open_or_approved:
         return context.finish(release, f"You have already approved {subject}.", requests=[request.digest])
+
     context.check_open(ceremony)
     draft = draft_approval(agent, request, frozenset() if is_emergency else options.roles)
     check_may_approve(agent, draft, request)
 
+    # 2. Review the request, and show the findings.
     review, regular = review_with_partner(agent, ceremony, sources)
     record = context.record(release)
     draw_review(context.screen, record, context.viewer, request.digest, review.findings)
@@ -76,26 +85,30 @@ def approve(
     note_files(context, request, is_read=not options.yes)
     which = selector_text(record, record.request(request.digest))
     check_approvable(review.files, context.command(f"reject {release.argument}{which} --reason TEXT"))
-    also = None
+
+    # 3. Draft the approvals, and ask the signer.
+    regular_approval = None
     if is_emergency:
         check_files_are_proved(regular)
         draft = draft_emergency_approval(context, review, options)
         draw_consequences(context, request, regular)
-        also = draft_regular_approval(context, request, regular, options) if len(group) > 1 else None
-        question = describe_both("Approve", draft, also)
+        if len(group) > 1:
+            regular_approval = draft_regular_approval(context, request, regular, options)
+        question = describe_both("Approve", draft, regular_approval)
     else:
         draft = draft_checked_approval(context, review, options)
         question = f"Approve {subject}{describe_approval(draft)}?"
     comment = obtain_consent(context, question, review, options)
 
-    # If the regular approval completes the release, the emergency would only use up the quota.
-    if also and regular:
-        sign_approval(agent, also, regular, comment)
-    if also and load_ceremony(agent.history, also.request).is_committed:
+    # 4. Sign. If the regular approval completes the release, the emergency would only use up the quota.
+    if regular_approval and regular:
+        sign_approval(agent, regular_approval, regular, comment)
+    if regular_approval and load_ceremony(agent.history, regular_approval.request).is_committed:
         subject = f"{release} as a regular release"
     else:
         sign_approval(agent, draft, review, comment)
     forget_reviewed(context, release)
+
     more = {"findings": plain(review.findings), "targets": plain(publication_targets(agent, request))}
     result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
     return context.finish(release, result, more, requests=[request.digest])

@@ -20,6 +20,7 @@ def show_release_diff(context: CommandContext, review: Review, *, as_json: bool 
         raise UserFacingError("usage.arguments", reason, "Omit --diff.")
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
+
     stream = sys.stderr if context.as_json else sys.stdout
     style = detect_output_style(stream, os.environ)
     with private_directory() as directory:
@@ -31,9 +32,10 @@ def show_release_diff(context: CommandContext, review: Review, *, as_json: bool 
             raise UserFacingError(
                 "service.failed", COPY_FAILED, "Check the free disk space, and try again.", cause="diff"
             ) from None
-        drawn = render_diff_in_worker(
-            DiffParams(sample=inputs, as_json=as_json, width=style.width, color=style.color)
-        )
+
+        params = DiffParams(sample=inputs, as_json=as_json, width=style.width, color=style.color)
+        drawn = render_diff_in_worker(params)
+
     if as_json:
         return {"files": json.loads(drawn)}
     show_in_pager(drawn, stream)

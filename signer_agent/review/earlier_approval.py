@@ -35,16 +35,17 @@ def findings_from_earlier_approval(agent: Agent, request: Request) -> Iterator[F
         origin = f"This release, which {describe_requester(last.request)} requested earlier"
         risk = "If that key was stolen, the release may be the attacker's"
         yield unchecked("invalidated-before", f"{origin}, depended on a revoked key. {risk}")
-    elif last.request.action is Action.BREAK_GLASS or not is_outdated_for_release_key(
-        last, agent.state.policy
-    ):
-        return
+    else:
+        was_emergency = last.request.action is Action.BREAK_GLASS
+        if was_emergency or not is_outdated_for_release_key(last, agent.state.policy):
+            return
 
     # A machine checks every request in the same way, so it cannot mistake one for a formality.
     name = agent.settings.name
-    if name in agent.state.policy.persons and not any(
-        _has_signed_for(agent, release) for release in repeated
-    ):
+    if name not in agent.state.policy.persons:
+        return
+
+    if not any(_has_signed_for(agent, release) for release in repeated):
         message = f"The key of {name} never approved these files for the current source and image names"
         yield warning(NOT_APPROVED_BY_YOU, message)
 

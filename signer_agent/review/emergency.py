@@ -57,6 +57,7 @@ def review_with_partner(
     evidence = read_evidence(agent, ceremony)
     if partner is None or check_job_token(agent, request, evidence).error:
         return review_ceremony(agent, ceremony, sources), None
+
     files = gather_files(request, sources, agent)
     regular = review_request(agent, partner.request, files, read_evidence(agent, partner))
     return review_request(agent, request, files, evidence, regular=regular), regular
@@ -69,9 +70,11 @@ def check_files_are_proved(regular: Review | None) -> None:
     """
     if regular is None or regular.job_error is None:
         return
-    own = {file.artifact for file in regular.files.hashed if not file.is_downloaded}
+
+    local_copies = {file.artifact for file in regular.files.hashed if not file.is_downloaded}
     images = {subject for image in regular.files.images for subject in image.requested.subjects}
-    if not own | images >= {*regular.request.artifacts}:
+    unproved = set(regular.request.artifacts) - local_copies - images
+    if unproved:
         reason = f"Nothing proves that CI built these files. {regular.job_error.reason}"
         next_step = "Nothing was signed. Build the files yourself, and list your copies after the release."
         raise UserFacingError(regular.job_error.code, reason, next_step)
@@ -79,8 +82,8 @@ def check_files_are_proved(regular: Review | None) -> None:
 
 def draft_emergency_approval(context: CommandContext, review: Review, options: ApprovalOptions) -> Approval:
     """Return the approval of an emergency. ``--role`` may name roles that only the regular rule has."""
-    own = replace(options, roles=options.roles & roles_in_quorum(context.agent, review.request))
-    return draft_checked_approval(context, review, own)
+    emergency_roles = options.roles & roles_in_quorum(context.agent, review.request)
+    return draft_checked_approval(context, review, replace(options, roles=emergency_roles))
 
 
 def draft_regular_approval(
@@ -90,15 +93,21 @@ def draft_regular_approval(
     agent = context.agent
     if regular is None or options.yes:
         return None
+
     request = regular.request
     rule = agent.state.policy.find_rule(Action.RELEASE, emergency.product)
     is_logged = bool(agent.history.find(index_keys.statement(request.digest)))
     is_excluded = context.name in request.requesters and not (rule and rule.requester_counts)
     has_ended = is_logged and not agent.is_open(request)
-    if is_excluded or has_ended or not roles_in_quorum(agent, request) or approved_roles(agent, request):
+    if is_excluded or has_ended:
         return None
-    why = "The regular request has a waiver or a lift that the emergency lacks"
-    if not request.lifts and request.waivers <= emergency.waivers:
+    if not roles_in_quorum(agent, request) or approved_roles(agent, request):
+        return None
+
+    extra_waivers = request.waivers - emergency.waivers
+    if request.lifts or extra_waivers:
+        why = "The regular request has a waiver or a lift that the emergency lacks"
+    else:
         try:
             if is_logged:
                 check_may_approve(agent, draft_approval(agent, request, options.roles), request)
@@ -107,34 +116,38 @@ def draft_regular_approval(
             if error.code == "usage.arguments":
                 raise
             why = explain(error).reason
+
     context.screen.say(Severity.FACT, f"You will sign only the emergency. {why[0].upper()}{why[1:]}.")
     return None
 
 
 def describe_both(verb: str, emergency: Approval, regular: Approval | None) -> str:
     """Return the question that asks for the approval of an emergency, and possibly of its regular request."""
-    also = f" This is also your permanent, regular approval{describe_approval(regular)}." if regular else ""
-    return f"{verb} the emergency release{describe_approval(emergency)}?{also}"
+    question = f"{verb} the emergency release{describe_approval(emergency)}?"
+    if regular:
+        question += f" This is also your permanent, regular approval{describe_approval(regular)}."
+    return question
 
 
 def draw_consequences(context: CommandContext, emergency: Request, regular: Review | None) -> None:
     """Say what an emergency needs, where it will and will not be published, and what must follow."""
-    screen = context.screen
     state = context.agent.state
     rule = context.agent.find_rule(emergency)
     settings = require_readable(state.settings)
     if rule is None or rule.duration is None:
         return
+
     requires = quorum_text(rule.quorum).capitalize()
     if rule.veto and settings.veto_window:
         window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-")
         requires += f", followed by a {window} veto window unless everyone has answered"
     facts = [("Requires", requires)]
+
     predicted = predict_emergency(emergency, state)
-    if targets := [
-        target for target, reason in predicted.items() if reason in (None, DeliveryReason.WITNESS)
-    ]:
+    targets = [target for target, reason in predicted.items() if reason in (None, DeliveryReason.WITNESS)]
+    if targets:
         facts.append(("Publishes", f"To {describe_targets(targets)}. An upload cannot be undone."))
+
     ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)
     ratifiers = _describe_ratifiers(context, ratification)
     until = time_text(emergency.signed_at + rule.duration)
@@ -144,6 +157,8 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
         names = names_text(excluded, you=context.name)
         expiry += f" A requester's approval does not count, so {names} cannot ratify it."
     facts.append(("Afterward", f"{expiry} An incident report is due within {report_within}."))
+
+    screen = context.screen
     screen.line()
     screen.facts(facts)
     for warning in _find_warnings(context, emergency, regular, ratifiers):
@@ -205,6 +220,7 @@ def _find_warnings(
     release = ReleaseId.of(emergency)
     predicted = predict_emergency(emergency, state)
     until_ratified = f"until it is ratified by {ratifiers}"
+
     for target, reason in predicted.items():
         place = describe_targets([replace(target, manual=None)])
         if reason in _NEEDS_GO_AHEAD:
@@ -213,14 +229,18 @@ def _find_warnings(
         elif reason and reason is not DeliveryReason.WITNESS:
             until = f" {until_ratified}" if reason is DeliveryReason.BREAK_GLASS else ""
             yield f"It will NOT be published to {place}{until}, because {REASONS[reason][1]}."
+
     if DeliveryReason.WITNESS in predicted.values():
         wait = f'keep "quorumseal wait {release.argument}" running until the veto window has ended'
         yield f"It will NOT be published while every witness's computer is off, so {wait}."
+
     if any(emergency.product in key.products for key in state.policy.release_keys):
         yield f"It will lack the release key's signature, which GPG and cosign need, {until_ratified}."
+
     source = regular.request if regular else emergency
     expects_job = require_readable(state.settings).job_of(emergency.product) or source.on_behalf_of
-    if expects_job and not (regular and regular.is_by_job) and source.signer != context.name:
+    is_by_job = regular is not None and regular.is_by_job
+    if expects_job and not is_by_job and source.signer != context.name:
         yield f"These files come from {describe_requester(source)}, and nothing proves that CI built them."
 
 
@@ -230,8 +250,11 @@ def choose_emergency(context: CommandContext, group: Sequence[CeremonyState]) ->
     A group has several emergencies only if two people escalated at the same moment. They are equivalent.
     """
     emergencies = [ceremony for ceremony in group if ceremony.request.action is Action.BREAK_GLASS]
+    if not emergencies:
+        return None
+
     awaited = [emergency for emergency in emergencies if is_awaited(context, emergency)]
-    return next(iter(awaited or emergencies), None)
+    return awaited[0] if awaited else emergencies[0]
 
 
 def is_awaited(context: CommandContext, ceremony: CeremonyState) -> bool:

@@ -36,6 +36,7 @@ def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
             reason = f"The directory {shell_quote(os.path.abspath(path))} is a Git checkout"
             next_step = "Specify only the files that you built, or their directory, such as dist."
             raise UserFacingError("usage.file", reason, next_step)
+
     named: dict[str, UnhashedFile] = {}
     for file in find_files(paths, ignored_name=".DS_Store"):
         name = file.name_in_directory or os.path.basename(file.path)
@@ -44,8 +45,10 @@ def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
         except (FormatError, UnicodeError):
             reason = f"The name of {shell_quote(file.path)} is not valid on all operating systems"
             raise UserFacingError("usage.file", reason, "Rename the file.") from None
-        if named.setdefault(name, file) is not file:
-            reason = f"{shell_quote(named[name].path)} and {shell_quote(file.path)} would have the same name"
+
+        first = named.setdefault(name, file)
+        if first is not file:
+            reason = f"{shell_quote(first.path)} and {shell_quote(file.path)} would have the same name"
             raise UserFacingError(
                 "usage.file", reason, "Specify a directory that contains both files, or rename one of them."
             )
@@ -58,10 +61,12 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
     Symbolic links are not followed. Otherwise, a compromised build could replace its test report with a link
     to a private key, and the key would be uploaded.
     """
-    evidence, remaining = {}, MAX_ATTACHED_BYTES - MAX_TEXT_BYTES  # Reserve space for the reason and salts.
-    for name, found in assign_file_names(paths).items():
-        with open_regular_file(found.path, follow_link=False) as file:
-            evidence[name] = file.read(min(found.size, remaining) + 1)
+    evidence = {}
+    remaining = MAX_ATTACHED_BYTES - MAX_TEXT_BYTES  # Reserve space for the reason and salts.
+    for name, source in assign_file_names(paths).items():
+        with open_regular_file(source.path, follow_link=False) as file:
+            evidence[name] = file.read(min(source.size, remaining) + 1)
+
         remaining -= len(evidence[name])
         if remaining < 0:
             reason = f"The evidence files exceed the size limit of {MAX_ATTACHED_BYTES >> 20} MiB"
@@ -75,10 +80,11 @@ def read_evidence(agent: Agent, ceremony: CeremonyState) -> dict[str, bytes]:
     Files that share a name are omitted, because one of them could otherwise hide the other.
     """
     listed = () if isinstance(ceremony.notes, Unreadable) else ceremony.notes.evidence
-    uses = Counter(evidence.name for evidence in listed)
-    named = [evidence for evidence in listed[:MAX_EVIDENCE_FILES] if uses[evidence.name] == 1]
-    found = agent.attachments({evidence.attachment for evidence in named})
-    return {file.name: found[file.attachment].content for file in named if file.attachment in found}
+    uses = Counter(file.name for file in listed)
+    unique = [file for file in listed[:MAX_EVIDENCE_FILES] if uses[file.name] == 1]
+
+    attached = agent.attachments({file.attachment for file in unique})
+    return {file.name: attached[file.attachment].content for file in unique if file.attachment in attached}
 
 
 def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
@@ -95,6 +101,8 @@ def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
         os.mkdir(directory, mode=0o700)
         for number, (name, data) in enumerate(evidence.items(), start=1):
             plain_name = "".join(char if char.isalnum() or char in ".-" else "_" for char in name[-60:])
-            plain_name += "" if _DATA_NAME.fullmatch(plain_name) else ".bin"
+            if not _DATA_NAME.fullmatch(plain_name):
+                plain_name += ".bin"
+
             with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
                 file.write(data)

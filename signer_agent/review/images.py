@@ -45,6 +45,7 @@ def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     for image_description in described:
         if image_description.failure:
             raise image_description.failure.explain()
+
     return tuple(
         ResolvedImage(requested=images_in(description.artifacts)[0], described=description)
         for description in described
@@ -53,16 +54,20 @@ def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
 
 def describe_requested_images(agent: Agent, request: Request) -> tuple[ResolvedImage, ...]:
     """Describe how a request's images differ from the baseline's, contacting only allowed registries."""
-    if not (images := images_in(request.artifacts)):
+    images = images_in(request.artifacts)
+    if not images:
         return ()
+
     baseline = find_baseline(agent, request)
+    baseline_artifacts = baseline.request.artifacts if baseline else ()
+    before = {image.name: image.digest for image in images_in(baseline_artifacts)}
+
     allowed = agent.settings.registries
-    before = {image.name: image.digest for image in images_in(baseline.request.artifacts if baseline else ())}
-    wanted = [
+    queries = [
         ImageQuery(address=image.address, name=image.name, before=before.get(image.name), registries=allowed)
         for image in images
     ]
-    pairs = zip(images, describe(wanted), strict=True)
+    pairs = zip(images, describe(queries), strict=True)
     return tuple(ResolvedImage(requested=image, described=described) for image, described in pairs)
 
 
@@ -85,10 +90,16 @@ def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other
 def check_images(images: Sequence[ResolvedImage], reject_command: str | None) -> None:
     """Raise an error if any image differs from the request or cannot be approved for another reason."""
     for image in images:
-        if image.objection:
-            cause = image.described.failure.explain().reason if image.described.failure else ""
-            problem = f"cannot be approved ({cause})" if cause else _OTHER_IMAGE
-            reason = f"Nothing was signed, because {shell_quote(image.requested.address)} {problem}"
-            ask_requester = "Ask the requester for an explanation. To reject the request, run:"
-            next_step = ask_requester if reject_command else "Specify the image again with --image."
-            raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")
+        if not image.objection:
+            continue
+
+        failure = image.described.failure
+        cause = failure.explain().reason if failure else ""
+        problem = f"cannot be approved ({cause})" if cause else _OTHER_IMAGE
+        reason = f"Nothing was signed, because {shell_quote(image.requested.address)} {problem}"
+
+        if reject_command:
+            next_step = "Ask the requester for an explanation. To reject the request, run:"
+        else:
+            next_step = "Specify the image again with --image."
+        raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")

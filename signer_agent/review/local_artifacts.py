@@ -59,13 +59,16 @@ def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> Lo
     """
     directories = () if sources.is_exclusive else default_directories(agent.settings)
     hashed = find_artifacts(request, sources.paths, directories, progress_meter("Hashing"))
+
     missing = _missing(request, hashed)
     if missing and sources.is_exclusive:
         name = quote_untrusted_name(missing[0].uri or missing[0].name)
         reason = f"Nothing was signed, because the request also has {name}, which you did not specify"
         next_step = "Specify all files. If the release has images, review it, and then specify no files."
         raise UserFacingError("artifact.other", reason, next_step)
-    stored, failure = download_stored(agent, [file for file in missing if not file.uri], "Downloading file")
+
+    missing_files = [subject for subject in missing if not subject.uri]
+    stored, failure = download_stored(agent, missing_files, "Downloading file")
     images = describe_requested_images(agent, request)
     return LocalArtifacts(hashed=(*hashed, *stored), not_downloaded=failure, images=images)
 
@@ -73,16 +76,25 @@ def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> Lo
 def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Finding]:
     """Yield findings that say whether each file and image is available and matches the request."""
     yield from findings_from_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
+
+    differing = [file for file in files.hashed if not file.matches]
+    if differing:
+        problem = count_text(
+            len(differing), "file does not match its hash", "files do not match their hashes"
+        )
+        yield critical(OTHER_BYTES, f"{problem} in the request", map(_source, differing))
+
     in_images = {artifact for image in files.images for artifact in image.requested.subjects}
-    if others := [file for file in files.hashed if not file.matches]:
-        problem = count_text(len(others), "file does not match its hash", "files do not match their hashes")
-        yield critical(OTHER_BYTES, f"{problem} in the request", map(_source, others))
-    if missing := [subject for subject in _missing(request, files.hashed) if subject not in in_images]:
+    missing = [subject for subject in _missing(request, files.hashed) if subject not in in_images]
+    if missing:
         message = f"{count_text(len(missing), 'file was', 'files were')} not found locally and not checked"
-        details = (*filter(None, [files.not_downloaded]), *(subject.name for subject in missing))
+        details = [files.not_downloaded] if files.not_downloaded else []
+        details += [subject.name for subject in missing]
         yield warning(FILES_MISSING, message, details)
-    if others or missing or not files.hashed:
+
+    if differing or missing or not files.hashed:
         return
+
     if any(file.is_downloaded for file in files.hashed):
         message = "The downloaded files match the request, but were not compared with a local build"
         yield unchecked("downloaded", message)
@@ -94,19 +106,22 @@ def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Fin
 def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:
     """Raise an error for problems that no option can override, such as a file with the wrong hash."""
     check_images(files.images, reject_command)
+
     for file in files.hashed:
         if not file.matches:
             source = quote_untrusted_name(_source(file))
             reason = f"Nothing was signed, because {source} does not match the requested hash"
             next_step = "Check that this is the correct file. If it belongs to another version, move it away."
-            next_step += " If your copy is correct, reject the request:" if reject_command else ""
+            if reject_command:
+                next_step += " If your copy is correct, reject the request:"
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")
+
         check_not_manifest(file.path, file.sha256, file.artifact.name)
 
 
 def _missing(request: Request, hashed: Sequence[HashedFile]) -> list[Subject]:
-    found = {file.artifact for file in hashed}
-    return [subject for subject in request.artifacts if subject not in found]
+    present = {file.artifact for file in hashed}
+    return [subject for subject in request.artifacts if subject not in present]
 
 
 def _source(file: HashedFile) -> str:

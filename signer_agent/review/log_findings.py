@@ -78,42 +78,53 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
     if request.on_behalf_of is not None:
         message = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
         yield claim(BY_MACHINE, message)
+
     for ceremony in context.ceremonies:
         if ceremony.request.digest == request.digest:
             yield from _find_missing_texts(ceremony, context)
             yield from _find_rejections(ceremony)
             yield from _find_early_end(ceremony, at)
+
     if name := context.unlogged_objector:
         yield critical(
             "rejected-by-you", f"{name} rejected this version, but that rejection is not in the log"
         )
     if request.waivers:
         yield warning("waiver", f"The request waives these checks: {names_text(sorted(request.waivers))}")
+
     if not request.action.releases:
         yield from _find_affected_releases(request, context)
         return
+
     yield from _find_vetoes(request, context)
     if context.is_discarded:
         yield DISCARDED
     if context.vetoed_versions:
         versions = names_text(context.vetoed_versions)
         yield warning("rejected-before", f"Some of these files were vetoed as {request.product} {versions}")
+
     if request.action is Action.BREAK_GLASS:
         yield from _find_unusual_emergency(request, context.ceremonies)
     yield from _find_other_requests(request, context)
     yield from _find_revocations(request, context.revocations, at)
-    if not any(ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies):
+
+    was_released = any(
+        ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies
+    )
+    if not was_released:
         yield from find_suspicious_version(request.version, context.last_versions)
     yield from find_suspicious_names([subject.name for subject in request.artifacts])
 
 
 def find_suspicious_version(version: str, last_versions: Sequence[str]) -> Iterator[Finding]:
     """Warn if a version looks like a released version, such as 1.O for 1.0, or is lower than the latest."""
-    if twins := [other for other in last_versions if other != version and _fold(other) == _fold(version)]:
+    twins = [other for other in last_versions if other != version and _fold(other) == _fold(version)]
+    if twins:
         yield warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
-    own = version_numbers(version)
-    last = version_numbers(last_versions[0]) if last_versions else ()
-    if own and own < last:
+
+    numbers = version_numbers(version)
+    last_numbers = version_numbers(last_versions[0]) if last_versions else ()
+    if numbers and numbers < last_numbers:
         message = f"Version {version} is lower than the last released version, {last_versions[0]}"
         yield warning("lower-version", message)
 
@@ -122,8 +133,16 @@ def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
     """Warn about file names that contain deceptive characters, or that collide on some file systems."""
     folded = {name: normalize("NFKC", name).casefold().rstrip(". ") for name in names}
     uses = Counter(folded.values())
-    if odd := [name for name in names if uses[folded[name]] > 1 or visible(name, limit=len(name)) != name]:
-        yield warning("look-alike-name", f"{count_text(len(odd), 'file name')} could be misread", odd)
+
+    suspicious = []
+    for name in names:
+        collides = uses[folded[name]] > 1
+        if collides or visible(name, limit=len(name)) != name:
+            suspicious.append(name)
+
+    if suspicious:
+        message = f"{count_text(len(suspicious), 'file name')} could be misread"
+        yield warning("look-alike-name", message, suspicious)
 
 
 def _find_vetoes(request: Request, context: RequestContext) -> Iterator[Finding]:
@@ -189,8 +208,10 @@ def _find_missing_texts(ceremony: CeremonyState, context: RequestContext) -> Ite
     notes = ceremony.notes
     if isinstance(notes, Unreadable):  # The review has its own finding for this.
         return
+
     if notes.reason is not None and notes.reason not in context.attachments:
         yield critical("reason-missing", f"The reason from {ceremony.request.signer} was erased or withheld")
+
     if missing := [evidence.name for evidence in notes.evidence if evidence.name not in context.evidence]:
         yield warning("evidence-missing", "Evidence listed in the request was erased or withheld", missing)
 
@@ -203,7 +224,12 @@ def _find_rejections(ceremony: CeremonyState) -> Iterator[Finding]:
 def _find_early_end(ceremony: CeremonyState, at: datetime) -> Iterator[Finding]:
     """Warn if a hold or emergency has used up half of its time, which a requester can cause by backdating."""
     until = ceremony.ceremony.until
-    if until and not ceremony.ending and until - at < at - ceremony.request.signed_at:
+    if not until or ceremony.ending:
+        return
+
+    time_left = until - at
+    time_used = at - ceremony.request.signed_at
+    if time_left < time_used:
         yield warning("ends-soon", f"The request is old, so its effect would end on {time_text(until)}")
 
 
@@ -223,32 +249,49 @@ def find_other_signers_warnings(
     another signer lacked the previous release, or had no part in an earlier approval, is no warning, because
     it says nothing about the request.
     """
-    warnings = (finding for finding in own if finding.is_warning)
-    known = {(found.code, level) for found in warnings for level in (found.severity, Severity.WARNING)}
-    theirs = [
-        (decision.decision.signer, finding)
-        for decision in ceremony.decisions
-        for finding in attached.findings(decision.decision)
-        if finding.is_warning
-        and finding.code not in (COLLEAGUE_WARNED, "baseline-missing", NOT_APPROVED_BY_YOU)
-        and (finding.code, finding.severity) not in known
-    ]
-    if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
-        yield critical(
-            MISSING_FINDINGS.code, f"The findings of {names_text(unknown)} were erased or withheld"
-        )
-    if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
-        is_critical = any(finding.severity is Severity.CRITICAL for _, finding in theirs)
+    known = set()
+    for finding in own:
+        if finding.is_warning:
+            known.add((finding.code, finding.severity))
+            known.add((finding.code, Severity.WARNING))  # A critical finding covers the same warning.
+
+    withheld_signers = set()
+    reporters = set()
+    reported = []
+    for signer, finding in _read_signed_warnings(ceremony, attached):
+        if (finding.code, finding.severity) in known:
+            continue
+        if finding is MISSING_FINDINGS:
+            withheld_signers.add(signer)
+        else:
+            reporters.add(signer)
+            reported.append(finding)
+
+    if withheld_signers:
+        message = f"The findings of {names_text(sorted(withheld_signers))} were erased or withheld"
+        yield critical(MISSING_FINDINGS.code, message)
+
+    if reported:
+        is_critical = any(finding.severity is Severity.CRITICAL for finding in reported)
         severity = Severity.CRITICAL if is_critical else Severity.WARNING
-        who = sorted({name for name, _ in theirs})
-        codes = sorted({finding.code for _, finding in theirs})
-        message = f"{names_text(who)} reported warnings that this review did not find"
+        codes = sorted({finding.code for finding in reported})
+        message = f"{names_text(sorted(reporters))} reported warnings that this review did not find"
         yield Finding(code=COLLEAGUE_WARNED, severity=severity, message=message, details=(", ".join(codes),))
+
+
+def _read_signed_warnings(ceremony: CeremonyState, attached: AttachmentSet) -> Iterator[tuple[str, Finding]]:
+    """Yield each warning about the request itself that a decision records, with the name of its signer."""
+    ignored_codes = (COLLEAGUE_WARNED, "baseline-missing", NOT_APPROVED_BY_YOU)
+    for signed in ceremony.decisions:
+        for finding in attached.findings(signed.decision):
+            if finding.is_warning and finding.code not in ignored_codes:
+                yield signed.decision.signer, finding
 
 
 def _find_other_requests(request: Request, context: RequestContext) -> Iterator[Finding]:
     releases = (ceremony for ceremony in context.ceremonies if ceremony.request.action.releases)
     others = [ceremony for ceremony in releases if ceremony.request.digest != request.digest]
+
     # A later approval does not hide a rejection, because outsiders or thieves may have given that approval.
     for ceremony in reversed(others):
         yield from _find_earlier_rejections(request, ceremony, AttachmentSet(context.attachments))
@@ -279,10 +322,15 @@ def _find_earlier_rejections(
     is_by_job = isinstance(settings, Unreadable) or earlier.request.signer in settings.job_machines
     hashes = {subject.digest for subject in request.artifacts}
     shares_files = any(subject.digest in hashes for subject in earlier.request.artifacts)
-    for decision in (signed.decision for signed in earlier.decisions):
+
+    for signed in earlier.decisions:
+        decision = signed.decision
+        if not isinstance(decision, Rejection):
+            continue
         if decision.signer in earlier.vetoed_by:
             continue  # A veto has a finding of its own.
-        if isinstance(decision, Rejection) and decision.signer in earlier.objectors:
+
+        if decision.signer in earlier.objectors:
             reason = attached.reason(decision)
             details = (_as_one_line(reason),) if reason else ()
             verb = "canceled" if is_cancellation(decision) else "rejected"
@@ -292,7 +340,7 @@ def _find_earlier_rejections(
             else:
                 message += ", which had different files. Check that the problem is fixed"
                 yield unchecked("rejected-other-files", message, details)
-        elif isinstance(decision, Rejection) and is_by_job and shares_files:
+        elif is_by_job and shares_files:
             message = f"{decision.signer} canceled a CI job's earlier request for some of the same files"
             yield warning("rejected-before", message)
 
@@ -309,15 +357,18 @@ def _find_revocations(
         yield critical(
             "lift-unknown", "The request lifts a revocation or hold that the local log does not have"
         )
+
     hashes = {subject.digest.sha256 for subject in request.artifacts}
     for commit, revocation in revocations.items():
         kind = "hold on" if revocation.until else "revocation of"
         stop = f"the {kind} {revocation.product} {revocation.version}"
         shares_files = bool(revocation.artifacts & hashes)
+        covers_request = shares_files or revocation.version == request.version
+
         if commit in request.lifts:
             files = "contains some of the same files" if shares_files else "contains different files"
             yield warning("lift", f"The request lifts {stop}, and {files}")
-        elif (shares_files or revocation.version == request.version) and revocation.is_active_at(at):
+        elif covers_request and revocation.is_active_at(at):
             yield critical("stopped", f"Verification of this release will fail, because {stop} applies to it")
         elif shares_files:
             yield warning("held-before", f"The request contains files that were affected by {stop}")
@@ -333,11 +384,14 @@ def _find_affected_releases(request: Request, context: RequestContext) -> Iterat
     released = [earlier for earlier in committed if earlier.action.releases]
     if not released:
         yield warning("never-released", f"{request.product} {request.version} was never released")
-    own = {artifact.digest for release in released for artifact in release.artifacts}
-    if unrelated := [subject.name for subject in request.artifacts if subject.digest not in own]:
+
+    released_hashes = {artifact.digest for release in released for artifact in release.artifacts}
+    unrelated = [subject.name for subject in request.artifacts if subject.digest not in released_hashes]
+    if unrelated:
         yield critical(
             "other-files", "The request also affects files that were never in this version", unrelated
         )
+
     if context.sharing_versions:
         versions = names_text(context.sharing_versions)
         yield warning("shared-files", f"The request also affects files in {request.product} {versions}")
