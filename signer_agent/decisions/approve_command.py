@@ -102,16 +102,19 @@ def _choose(context: CommandContext, release: ReleaseId, options: Options) -> li
     if not first.request.action.releases:
         context.check_open(first)
         raise _stop_error(context, first.request, is_named=options.request is not None)
+
     if options.request is not None or first.ending:
         return group
     if not options.yes:
         return group
+
     # A script must not turn into an emergency approver because somebody escalated after its review.
     chosen = first if is_awaited(context, first) else choose_next(context, group)
     if chosen.request.action is Action.BREAK_GLASS and not approved_roles(context.agent, chosen.request):
         if first.request.action is Action.BREAK_GLASS or is_awaited(context, chosen):
             raise context.unnamed_error(chosen, "approve an emergency")
         chosen = first
+
     check_is_last_reviewed(context, first.request)
     return [chosen]
 

@@ -2,18 +2,20 @@
 """Implements ``quorumseal review``, which shows the findings for a request without signing anything."""
 
 from argparse import ArgumentParser
+from collections.abc import Mapping
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_next_steps, draw_review
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.releases.command_context import open_context
+from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.last_reviewed import has_seen_other_files, note_files, remember_reviewed
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
@@ -60,77 +62,116 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     release = options.release
     sources = ArtifactSources(paths=tuple(options.files))
+
     with open_context(options, needs_coordinator=False) as context:
         group = context.choose_group(release, options.request)
-        screen = context.screen
         ceremony = choose_next(context, group)
         review, regular = review_with_partner(context.agent, ceremony, sources)
         record = context.record(release)
-        evidence = {**(regular.evidence if regular else {}), **review.evidence}
+        regular_evidence = regular.evidence if regular else {}
+        evidence = {**regular_evidence, **review.evidence}
+
         if options.diff or context.as_json or options.evidence_to is not None:  # The reader may never return.
             note_files(context, ceremony.request, is_read=True)
         if options.evidence_to is not None:
             save_evidence(evidence, options.evidence_to)
         if ceremony.ending is None:
             remember_reviewed(context, group[0].request)
+
         diff = None
         if options.diff:
             from signer_agent.review.diff import show_release_diff
 
             diff = show_release_diff(context, review, as_json=context.as_json)
+
         if context.as_json:
-            digest = ceremony.request.digest
-            findings = plain(review.findings)
-            more = {"diff": diff, "targets": plain(publication_targets(context.agent, ceremony.request))}
-            more["seen_other_files"] = has_seen_other_files(context, ceremony.request)
-            print_json({"record": plain(record), "request": digest, "findings": findings, **more})
+            _print_as_json(context, record, review, diff)
             return ExitCode.DONE
 
+        screen = context.screen
         draw_review(screen, record, context.viewer, ceremony.request.digest, review.findings, with_facts=True)
         note_files(context, ceremony.request, is_read=True)
         if options.evidence_to is not None:
             saved = count_text(len(evidence), "evidence file")
             screen.say(Severity.FACT, f"Saved {saved} in {shell_quote(options.evidence_to)}.")
+
         pending = record.request(ceremony.request.digest).pending_approvers
         if ceremony.ending is not None or context.name not in pending:
             draw_next_steps(screen, record, context.viewer)
             return ExitCode.DONE
+
         if ceremony.request.action is Action.BREAK_GLASS:
             draw_consequences(context, ceremony.request, regular)
         screen.line()
         if publication := describe_publication(context.agent, ceremony.request):
             screen.line(publication)
-        if evidence and options.evidence_to is None:
-            screen.command(
-                "To save the evidence:", context.repeat_command(f"--evidence-to evidence-{release.version}")
-            )
-        if review.has_diff and not options.diff:
-            screen.command("To view the diff:", context.repeat_command("--diff"))
-        label, verb, arguments = _next_step(review, sources, is_named=options.request is not None)
-        if review.warnings and verb == "approve":
-            which = release.argument + (f" {request_option(ceremony.request)}" if options.request else "")
-            screen.command("To reject the request:", context.command(f"reject {which} --reason TEXT"))
-        screen.command(label, context.command(f"{verb} {arguments}"))
+        _draw_viewing_commands(context, review, evidence, options)
+        _draw_deciding_commands(context, review, sources, options)
     return ExitCode.DONE
+
+
+def _print_as_json(context: CommandContext, record: ReleaseRecord, review: Review, diff: object) -> None:
+    print_json(
+        {
+            "record": plain(record),
+            "request": review.request.digest,
+            "findings": plain(review.findings),
+            "diff": diff,
+            "targets": plain(publication_targets(context.agent, review.request)),
+            "seen_other_files": has_seen_other_files(context, review.request),
+        }
+    )
+
+
+def _draw_viewing_commands(
+    context: CommandContext, review: Review, evidence: Mapping[str, bytes], options: Options
+) -> None:
+    """Offer the evidence and the diff, unless the user has already asked for them."""
+    if evidence and options.evidence_to is None:
+        command = context.repeat_command(f"--evidence-to evidence-{options.release.version}")
+        context.screen.command("To save the evidence:", command)
+
+    if review.has_diff and not options.diff:
+        context.screen.command("To view the diff:", context.repeat_command("--diff"))
+
+
+def _draw_deciding_commands(
+    context: CommandContext, review: Review, sources: ArtifactSources, options: Options
+) -> None:
+    """Draw the next command. If that is an approval despite warnings, offer a rejection first."""
+    label, verb, arguments = _next_step(review, sources, is_named=options.request is not None)
+    if review.warnings and verb == "approve":
+        which = options.release.argument
+        if options.request:
+            which += f" {request_option(review.request)}"
+        context.screen.command("To reject the request:", context.command(f"reject {which} --reason TEXT"))
+
+    context.screen.command(label, context.command(f"{verb} {arguments}"))
 
 
 def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str, str]:
     """Return the next command's label, verb, and arguments. Never suggest an approval that would fail."""
     request = review.request
     codes = {finding.code for finding in review.warnings}
-    which = ReleaseId.of(request).argument + (f" {request_option(request)}" if is_named else "")
+    which = ReleaseId.of(request).argument
+    if is_named:
+        which += f" {request_option(request)}"
+
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review the request again:", "review", which
     if not request.action.releases:
         return "To approve the request:", request.action, f"{which} --reason TEXT"
+
     if review.job_error and review.job_error.code == "job.token":
         return "To reject the request:", "reject", f"{which} --reason TEXT"
     if review.job_error:
         return "When the CI job's token can be verified, review the request again:", "review", which
+
     if OTHER_BYTES in codes:
         return "If your copy is correct, reject the request:", "reject", f"{which} --reason TEXT"
     if FILES_MISSING in codes and all(subject.uri for subject in request.artifacts):
         return "When you can access the registry, review the request again:", "review", which
     if FILES_MISSING in codes:
         return "To check your copies of the files:", "review", f"{which} FILE"
+
     return "To approve the request:", "approve", " ".join([which, *map(shell_quote, sources.paths)])
