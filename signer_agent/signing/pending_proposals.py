@@ -12,20 +12,22 @@ from signer_agent.agent import Agent
 def open_proposals(pending: PendingPolicyChanges, agent: Agent) -> list[Proposal]:
     """Return the proposals that could become the next policy, with any invalid signatures removed."""
     state = agent.state
-    found = {}
+    valid_proposals = {}
     for proposal in pending.proposals:
         if _has_unsigned_root(proposal, state):
             continue
+
         try:
             check_valid_successor(proposal, state, agent.history)
-            found[proposal.policy.digest] = merge_proposals(None, proposal, state)
+            valid_proposals[proposal.policy.digest] = merge_proposals(None, proposal, state)
         except QuorumsealError as error:
             # This is only a warning, because one member's proposal must not stop the other proposals.
             if error.code == "proposal.unreadable":
                 agent.warn(
                     "A proposal has settings that this version cannot read. Upgrade Quorumseal to sign it."
                 )
-    return list(found.values())
+
+    return list(valid_proposals.values())
 
 
 def _has_unsigned_root(proposal: Proposal, state: LogState) -> bool:
@@ -35,7 +37,10 @@ def _has_unsigned_root(proposal: Proposal, state: LogState) -> bool:
     further would also allow a denial of service, because matching its signers to approvals could take hours.
     """
     payload = proposal.root_payload
-    return payload is not None and not any(
+    if payload is None:
+        return False
+
+    return not any(
         state.root.signers_of(Envelope(payload=payload, signatures=(signature,)))
         for signature in proposal.root_signatures
     )

@@ -48,6 +48,7 @@ def check_draft(
     Commands call this function before they prompt the user or unlock a key.
     """
     _check_demo_flag(agent, draft)
+
     others = {digest: other for digest, other in agent.state.open_ceremonies.items() if digest not in without}
     state = replace(agent.state, open_ceremonies=others)
     check_admissible(with_digest(draft, about=about), agent.listed_key(), state, agent.history, at=now())
@@ -60,13 +61,17 @@ def sign_and_send(
     # The review may have taken a while, so update the timestamp. No other field may change after the review.
     draft = replace(draft, signed_at=now())
     check_draft(agent, draft, about=about)
-    return agent.send(sign_draft(agent, draft, about=about), attachments)
+
+    envelope = sign_draft(agent, draft, about=about)
+    return agent.send(envelope, attachments)
 
 
 def sign_draft(agent: Agent, draft: Statement, *, about: Request | None = None) -> Envelope:
     """Sign a draft without changing it. For an approval, ``about`` must be the request being approved."""
     _check_demo_flag(agent, draft)
-    envelope = sign_payload(write_payload(draft, _subjects_of(draft, about)), agent.open_signing_key())
+
+    payload = write_payload(draft, _subjects_of(draft, about))
+    envelope = sign_payload(payload, agent.open_signing_key())
     agent.newly_signed.append(envelope)
     return envelope
 
@@ -74,8 +79,9 @@ def sign_draft(agent: Agent, draft: Statement, *, about: Request | None = None) 
 def _check_demo_flag(agent: Agent, draft: Statement) -> None:
     """Prevent hostile administrators from collecting careless approvals by calling a real policy a demo."""
     if isinstance(draft, Approval):
-        first = LoggedPolicy.of(agent.history.find(index_keys.LOGS, before=1)[0]).policy
-        require(is_demo(first) == is_demo(agent.state.policy), "policy.demo_changed")
+        first_entry = agent.history.find(index_keys.LOGS, before=1)[0]
+        first_policy = LoggedPolicy.of(first_entry).policy
+        require(is_demo(first_policy) == is_demo(agent.state.policy), "policy.demo_changed")
 
 
 def with_digest(draft: _Statement, *, about: Request | None = None) -> _Statement:
