@@ -46,6 +46,7 @@ class ApiServer:
         self._listen = listen
         self._tls = tls
         self._limits = limits
+
         self._membership = Membership(writer)
         self._servicer = CoordinatorServicer(
             writer,
@@ -57,6 +58,7 @@ class ApiServer:
             artifacts,
         )
         self._dispatcher = CallDispatcher(Authenticator(writer, self._membership, find_admission), limits)
+
         self._port: Future[int] = Future()
         self._sweeper = Worker("connections", lambda: self._dispatcher.connections.sweep(self._port.result()))
         self._closing: Future[None] = Future()
@@ -79,6 +81,7 @@ class ApiServer:
         except Exception:
             self.close()
             raise
+
         self._sweeper.start()
         return port
 
@@ -88,6 +91,7 @@ class ApiServer:
             self._closing.set_result(None)
         if self._thread.ident is not None:
             self._thread.join()
+
         self._servicer.transfer_threads.shutdown(cancel_futures=True)
         self._sweeper.close()
         self._membership.close()
@@ -105,8 +109,10 @@ class ApiServer:
         except Exception as error:
             self._port.set_exception(error)
             return
+
         self._port.set_result(port)
         await asyncio.wrap_future(self._closing)
+
         self._dispatcher.close()
         self._servicer.pages.close()
         await server.stop(self._limits.drain_seconds)

@@ -64,25 +64,37 @@ class Authenticator:
     def identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
         """Authenticate and authorize an RPC, and return its caller. Raise ``QuorumsealError`` on failure."""
         headers = [str(value) for name, value in metadata if name == AUTH_HEADER]
-        clock = self._writer.clock
-        if method == "PutArtifact" and (header := ",".join(headers)).startswith(_TICKET_PREFIX):
-            ticket = self._tickets.get(header)
-            if ticket is None or ticket[1] <= clock.now():
-                raise QuorumsealError("caller.token", cause="upload")
-            return ticket[0]
+        if method == "PutArtifact":
+            header = ",".join(headers)
+            if header.startswith(_TICKET_PREFIX):
+                return self._identify_ticket_holder(header)
+
         token = AuthToken.read(headers)
         caller = self._membership.find_caller(token.key)
         if caller is None:
             raise QuorumsealError("invitation.unknown" if method == "GetInvitation" else "caller.unknown")
         self._check_signed(token, caller.key, self._membership.organization)
+
         is_exempt = caller.is_in_root and method in _OPEN_TO_BLOCKED_ROOT_MEMBERS
         require(is_exempt or not caller.is_blocked, "key.blocked", signer=caller.name)
         _check_version(metadata)
 
+        clock = self._writer.clock
         clock.compare_with_caller(token.signed_at)
         at = clock.now()
         require(token.is_valid_at(at), "caller.clock", at=at)
+
         require(method in _OPEN_TO_INVITATIONS or not caller.is_invitation, "caller.not_allowed")
+        return caller
+
+    def _identify_ticket_holder(self, ticket: str) -> Caller:
+        issued = self._tickets.get(ticket)
+        if issued is None:
+            raise QuorumsealError("caller.token", cause="upload")
+
+        caller, expires = issued
+        if expires <= self._writer.clock.now():
+            raise QuorumsealError("caller.token", cause="upload")
         return caller
 
     async def identify_job(self, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
@@ -92,6 +104,7 @@ class Authenticator:
         if admit is None or head is None:
             raise QuorumsealError("job.disabled")
         _check_version(metadata)
+
         header = ",".join(str(value) for name, value in metadata if name == AUTH_HEADER)
         job = await admit(header, head.state)
         caller = Caller(name=job.person, key=job.key, account=f"job of {job.person}")
@@ -104,10 +117,12 @@ class Authenticator:
         request = job.start(sent)
         if request is None:
             return wire.RequestReleaseForJobResponse()
+
         at = self._writer.clock.now()
         for earlier, (_, expires) in self._tickets.copy().items():  # Other threads also issue tickets.
             if expires <= at:
                 self._tickets.pop(earlier, None)
+
         ticket = _TICKET_PREFIX + secrets.token_urlsafe(32)
         self._tickets[ticket] = replace(caller, ticket_for=request), at + MAX_TICKET_AGE
         return wire.RequestReleaseForJobResponse(request_digest=request, upload_token=ticket)
@@ -116,14 +131,17 @@ class Authenticator:
         """Raise an error if the caller was removed or blocked while its RPC was in progress."""
         if caller.start_for_job or caller.ticket_for:
             return  # A CI job is not a member.
+
         current = self._membership.find_caller(caller.key.raw)
         require(current is not None and (caller.is_blocked or not current.is_blocked), "caller.unknown")
 
 
 def _check_version(metadata: Iterable[tuple[str, str | bytes]]) -> None:
     """Reject clients that are too old. The version defaults to 1, and is not a security check."""
-    major = re.match(r"[0-9]{1,4}", str(dict(metadata).get(VERSION_HEADER)))
-    require((int(major[0]) if major else 1) >= MIN_MAJOR_VERSION, "caller.version")
+    version = str(dict(metadata).get(VERSION_HEADER))
+    digits = re.match(r"[0-9]{1,4}", version)
+    major = int(digits[0]) if digits else 1
+    require(major >= MIN_MAJOR_VERSION, "caller.version")
 
 
 class AuthFailureThrottle:
@@ -146,8 +164,10 @@ class AuthFailureThrottle:
 
 def address_of(peer: str) -> ClientAddress:
     """Parse a gRPC peer, such as ``ipv4:192.0.2.7:50000``. A peer that has no port gets the port 0."""
-    host, _, port = unquote(peer.partition(":")[2]).rpartition(":")
-    return host.strip("[]").partition("%")[0], int(port) if port.isdecimal() else 0
+    host_and_port = unquote(peer.partition(":")[2])
+    host, _, port = host_and_port.rpartition(":")
+    address, _, _zone = host.strip("[]").partition("%")
+    return address, int(port) if port.isdecimal() else 0
 
 
 def network_of(client: ClientAddress) -> str:
@@ -156,6 +176,7 @@ def network_of(client: ClientAddress) -> str:
         address = ip_address(client[0])
     except ValueError:
         return client[0]
+
     if isinstance(address, IPv6Address):
         return str(address.ipv4_mapped or IPv6Network((address, 64), strict=False))
     return str(address)
@@ -187,6 +208,7 @@ class ConcurrencySlot:
     async def __aexit__(self, *_: object) -> None:
         if not self._is_held:
             return
+
         self._is_held = False
         if self._work is None or self._work.done():
             self._slots.release()

@@ -43,20 +43,25 @@ class ConnectionLimiter:
 
     def sweep(self, port: int) -> float:
         """Shut down the excess connections to a port, and return the seconds until the next sweep."""
-        recorded, descriptors = set(self._accounts), os.listdir("/dev/fd")  # noqa: PTH208 - Path is slower
+        recorded = set(self._accounts)
+        descriptors = os.listdir("/dev/fd")  # noqa: PTH208 - Path is slower
         # Examining every socket is too slow to repeat for an idle server with thousands of agents.
         if max(len(descriptors), len(recorded)) <= self._authenticated + self._max_strangers:
             return _SWEEP_SECONDS
-        found = {
-            (descriptor, client)
-            for descriptor in map(int, descriptors)
-            if (client := _find_client(descriptor, port))
-        }
-        remaining = [connection for connection in self._connections if connection in found]
-        self._connections = [*remaining, *sorted(found.difference(remaining))]
-        for client in recorded - {client for _, client in found}:
+
+        connected = set()
+        for descriptor in map(int, descriptors):
+            if client := _find_client(descriptor, port):
+                connected.add((descriptor, client))
+
+        remaining = [connection for connection in self._connections if connection in connected]
+        new = sorted(connected.difference(remaining))
+        self._connections = remaining + new
+        for client in recorded - {client for _, client in connected}:
             del self._accounts[client]
-        for descriptor, client in self._rank_strangers()[self._max_strangers :]:
+
+        excess = self._rank_strangers()[self._max_strangers :]
+        for descriptor, client in excess:
             # gRPC may have closed the connection since the search, and the descriptor may have been reused.
             if _find_client(descriptor, port) == client:
                 with suppress(OSError), _borrow_socket(descriptor) as connection:
@@ -66,9 +71,7 @@ class ConnectionLimiter:
     def _rank_strangers(self) -> list[tuple[int, ClientAddress]]:
         """Return the strangers' connections: each network's newest, then its second newest, and so on."""
         by_account = Counter[str]()
-        by_network = Counter[str]()
         strangers = []
-        ranks = {}
         for descriptor, client in self._connections:
             account = self._accounts.get(client)
             if account is not None and by_account[account] < MAX_CONNECTIONS_PER_CALLER:
@@ -76,8 +79,12 @@ class ConnectionLimiter:
             else:
                 strangers.append((descriptor, client))
         self._authenticated = by_account.total()
+
+        by_network = Counter[str]()
+        ranks = {}
         for descriptor, client in reversed(strangers):
-            by_network[network := network_of(client)] += 1
+            network = network_of(client)
+            by_network[network] += 1
             ranks[descriptor, client] = by_network[network]
         return sorted(ranks, key=ranks.__getitem__)
 
@@ -87,7 +94,9 @@ def _find_client(descriptor: int, port: int) -> ClientAddress | None:
     with suppress(OSError), _borrow_socket(descriptor) as connection:
         if connection.family in (socket.AF_INET, socket.AF_INET6) and connection.getsockname()[1] == port:
             host, client_port = connection.getpeername()[:2]
-            return host.removeprefix("::ffff:") if "." in host else host, client_port
+            if "." in host:  # An IPv6 socket reports an IPv4 client with this prefix.
+                host = host.removeprefix("::ffff:")
+            return host, client_port
     return None
 
 

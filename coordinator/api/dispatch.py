@@ -74,12 +74,14 @@ class CallDispatcher:
     def __init__(self, authenticator: Authenticator, limits: Limits) -> None:
         self._authenticator = authenticator
         self._limits = limits
+
         self._accounts: dict[str, CallerUsage] = defaultdict(partial(CallerUsage, limits))
         self._transfer_accounts = defaultdict[str, CallerUsage](
             partial(CallerUsage, limits, for_transfers=True)
         )
         self._throttle = AuthFailureThrottle(limits.auth_failure_seconds)
         self._unauthenticated_budget = CpuBudget()
+
         self._tasks: set[asyncio.Task[Any] | None] = set()
         self._delayed: set[asyncio.Task[None]] = set()
         self._closing = False
@@ -119,8 +121,10 @@ class CallDispatcher:
             async with asyncio.timeout(self._limits.call_seconds), slot:
                 request = await _read_request(kind, slot.budget, byte_cost, context)
                 require(request is not None, "message.malformed")
+
                 data = (await answer(request, slot)).SerializeToString()
                 slot.budget.charge(len(data) * byte_cost)
+
                 if method.name not in _SUBMISSIONS:
                     self._authenticator.check_still_known(slot.caller)
                 await context.write(data)  # The slot is held, so unread responses cannot pile up in memory.
@@ -153,17 +157,18 @@ class CallDispatcher:
         began = loop.time()
         outcome = CallOutcome.ABANDONED
         caller = None
+
         self._tasks.add(task)
         try:
             caller = await self._admit(method, context)
             account = self._account_of(caller, method)
-            self.in_progress = self.in_progress + 1
-            account.calls = account.calls + 1
+            self.in_progress += 1
+            account.calls += 1
             try:
                 await respond(ConcurrencySlot(caller, account), context)
             finally:
-                self.in_progress = self.in_progress - 1
-                account.calls = account.calls - 1
+                self.in_progress -= 1
+                account.calls -= 1
             outcome = CallOutcome.ANSWERED
         except grpc.aio.InternalError:  # The caller has disconnected.
             raise asyncio.CancelledError from None
@@ -178,6 +183,7 @@ class CallDispatcher:
     async def _admit(self, method: str, context: _Context) -> Caller:
         self._require_serving()
         metadata = context.invocation_metadata() or ()
+
         # Only a failure is delayed. Until a caller is known, a flood can push out the caller's connection.
         try:
             caller = await self._identify(method, metadata)
@@ -186,6 +192,7 @@ class CallDispatcher:
             self._require_serving()
             caller = await self._identify(method, metadata)
         self.connections.record_caller(context.peer(), caller.account)
+
         account = self._account_of(caller, method)
         if self.in_progress >= self._limits.calls or account.calls >= self._limits.calls_per_caller:
             await self._delay(partial(account.budget.wait_and_charge, _ERROR_COST))
@@ -201,7 +208,9 @@ class CallDispatcher:
         # A tool keeps its reflection stream open during its other RPCs, so the two must not share slots.
         if method == _REFLECTION:
             return self._accounts[f"{caller.account} (reflection)"]
-        return (self._transfer_accounts if method in _TRANSFERS else self._accounts)[caller.account]
+        if method in _TRANSFERS:
+            return self._transfer_accounts[caller.account]
+        return self._accounts[caller.account]
 
     def _require_serving(self) -> None:
         require(not self._closing, "coordinator.closing")
@@ -215,6 +224,7 @@ class CallDispatcher:
         """Throttle an RPC that may be rejected. Skip the delay if delayed RPCs would crowd out valid RPCs."""
         if len(self._delayed) >= self._limits.calls // 2:
             return
+
         delay = asyncio.create_task(wait())
         self._delayed.add(delay)
         try:
@@ -239,9 +249,11 @@ async def _read_request(
     data = await context.read()
     if data is grpc.aio.EOF:
         return None
+
     budget.charge(len(data) * byte_cost)
     may_be_large = "attachments" in kind.DESCRIPTOR.fields_by_name or kind in _LARGE_REQUESTS
     require(may_be_large or len(data) <= MAX_PLAIN_BYTES, "limit.size")
+
     try:
         with budget.charging_thread():
             request = kind.FromString(data)
@@ -259,6 +271,7 @@ def _error_of(error: Exception, method: str, caller: Caller | None) -> Quorumsea
     if not isinstance(error, QuorumsealError):
         _log.error("Internal error while handling an RPC.", exc_info=error, extra=about)
         return QuorumsealError("coordinator.internal_error")
+
     # Errors of unauthenticated callers are not logged, because anyone could then fill the disk.
     if caller is not None and error.code not in RETRYABLE_CODES:
         _log.info("Rejected an RPC.", extra=about)
@@ -268,14 +281,16 @@ def _error_of(error: Exception, method: str, caller: Caller | None) -> Quorumsea
 def _outcome_of(error: QuorumsealError) -> CallOutcome:
     if status_of(error) is grpc.StatusCode.UNAVAILABLE:
         return CallOutcome.UNAVAILABLE
-    return CallOutcome.FAILED if error.code == "coordinator.internal_error" else CallOutcome.REFUSED
+    if error.code == "coordinator.internal_error":
+        return CallOutcome.FAILED
+    return CallOutcome.REFUSED
 
 
 async def _abort(context: _Context, error: QuorumsealError) -> None:
     with suppress(TimeoutError, grpc.aio.InternalError):
         async with asyncio.timeout(_MAX_ABORT_SECONDS):
-            status, message = status_of(error), message_of(error)
-            await context.abort(
-                status, message, ((ERROR_TRAILER, write_error(error, status.value[0], message)),)
-            )
+            status = status_of(error)
+            message = message_of(error)
+            details = write_error(error, status.value[0], message)
+            await context.abort(status, message, ((ERROR_TRAILER, details),))
     raise asyncio.CancelledError  # The error could not be sent to the caller.

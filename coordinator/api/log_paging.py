@@ -44,11 +44,12 @@ class LogPager:
         """Return the page at ``start``. If the caller is up to date, wait for new entries first."""
         reader = self._writer.reader
         page = reader.find_page(origin, start)
+
         # A caller that is ahead of the log, or is reading a different log, gets an immediate response.
-        has_all = page is not None and (page.origin, page.start) == (origin or "", start) and not page.entries
-        if has_all and wait_seconds:
+        if page is not None and _is_up_to_date(page, origin, start) and wait_seconds:
             await self._wait(slot, self._waiting, wait_seconds)
             page = reader.find_page(origin, start)
+
         if page is not None:
             return page
         return await slot.in_thread(partial(reader.read_page, origin, start))
@@ -66,11 +67,13 @@ class LogPager:
         wakeup = asyncio.get_running_loop().create_future()
         timeout = 0 if self._is_closed else seconds
         wait = partial(asyncio.wait, [wakeup, *answers], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+
         waiting.add(wakeup)
         try:
             await slot.pause(wait)
         finally:
             waiting.discard(wakeup)
+
         require(not self._is_closed, "coordinator.closing")
         self._writer.require_serving()
 
@@ -83,6 +86,11 @@ class LogPager:
         if not self._writer.is_serving:
             self._end_long_polls()
         asyncio.get_running_loop().call_later(_WATCH_SECONDS, self._watch_serving)
+
+
+def _is_up_to_date(page: LogPage, origin: str | None, start: int) -> bool:
+    """Return whether a page is empty, and starts exactly where the caller has stopped reading."""
+    return page.origin == (origin or "") and page.start == start and not page.entries
 
 
 def _wake(waiting: _Waiting) -> None:

@@ -99,16 +99,13 @@ def read_record(
     transaction: Transaction, state: LogState, product: str, version: str, *, at: datetime
 ) -> wire.ReleaseRecord:
     """Return the record of one product version, or raise ``release.unknown`` if it was never requested."""
+    release = f"{product}@{version}"
     ceremonies = ceremonies_of(transaction, product, version)
-    require(bool(ceremonies), "release.unknown", release=f"{product}@{version}")
-    record = make_record(
-        ceremonies,
-        state,
-        transaction,
-        transaction.attachments(digests_to_read(ceremonies, transaction)),
-        at=at,
-        facts=read_signing_facts(partial(read_value, transaction), transaction, f"{product}@{version}"),
-    )
+    require(bool(ceremonies), "release.unknown", release=release)
+
+    attachments = transaction.attachments(digests_to_read(ceremonies, transaction))
+    facts = read_signing_facts(partial(read_value, transaction), transaction, release)
+    record = make_record(ceremonies, state, transaction, attachments, at=at, facts=facts)
     return ParseDict(fields(record), wire.ReleaseRecord(), ignore_unknown_fields=True)
 
 
@@ -119,12 +116,13 @@ def list_records(
     count = min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE)
     before = _read_token(request.page_token)
     releases = newest_releases(transaction, count, product=request.product or None, before=before)
-    return wire.ListReleasesResponse(
-        releases=[
-            read_record(transaction, state, product, version, at=at) for _, product, version in releases
-        ],
-        next_page_token=str(releases[-1][0]) if len(releases) == count else "",
-    )
+    records = [read_record(transaction, state, product, version, at=at) for _, product, version in releases]
+
+    next_page_token = ""
+    if len(releases) == count:
+        last_position, _, _ = releases[-1]
+        next_page_token = str(last_position)
+    return wire.ListReleasesResponse(releases=records, next_page_token=next_page_token)
 
 
 def list_open_requests(state: LogState, page_token: str) -> wire.ListOpenRequestsResponse:
@@ -132,6 +130,7 @@ def list_open_requests(state: LogState, page_token: str) -> wire.ListOpenRequest
     start = _read_token(page_token) or 0
     openings = (ceremony.chain[0] for ceremony in state.open_ceremonies.values())
     remaining = [stored for stored in openings if stored.position >= start]
+
     page = remaining[:MAX_OPEN_REQUESTS_PER_PAGE]
     later = remaining[MAX_OPEN_REQUESTS_PER_PAGE:]
     return wire.ListOpenRequestsResponse(
@@ -142,9 +141,12 @@ def list_open_requests(state: LogState, page_token: str) -> wire.ListOpenRequest
 
 def _read_token(token: str) -> int | None:
     """Return the log position in a page token, or None for the first page."""
+    if not token:
+        return None
+
     is_number = token.isascii() and token.isdigit() and len(token) < 16
-    require(not token or is_number, "message.malformed", field="page_token")
-    return int(token) if token else None
+    require(is_number, "message.malformed", field="page_token")
+    return int(token)
 
 
 def take_statement(
@@ -157,18 +159,22 @@ def take_statement(
     state_machine = batch.state_machine
     before = state_machine.state
     require(before is not None, "coordinator.not_set_up")
+
     statement = state_machine.submit(envelope)
     if state_machine.state is before:
         return statement, False  # Do not restore attachments that were erased since the first submission.
-    check_attachments(statement, [*attachments.values()])
+
+    check_attachments(statement, list(attachments.values()))
     # Only an objection or a key block is accepted with unreadable notes. The digests in such notes may not
     # all refer to attachments.
     if not isinstance(statement_notes(statement), Unreadable):
         require(attachments_of(statement) <= attachments.keys(), "attachment.mismatch", cause="missing")
+
     size = sum(len(attachment.data) for attachment in attachments.values())
     _charge(batch.transaction, statement.signer, size, daily_bytes, at=state_machine.at)
     for attachment in attachments.values():
         batch.transaction.put_attachment(attachment)
+
     if isinstance(statement, KeyBlock):
         run_maintenance(batch)
     return statement, True
@@ -177,9 +183,14 @@ def take_statement(
 def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, *, at: datetime) -> None:
     if size <= _QUOTA_EXEMPT_BYTES:
         return
+
     today = at.date().isoformat().encode()
-    day, _, counted = (transaction.kv_get(_QUOTA, signer) or b"").partition(b" ")
-    used = size + (int(counted) if day == today else 0)
+    usage = transaction.kv_get(_QUOTA, signer) or b""
+    day, _, counted = usage.partition(b" ")
+    used = size
+    if day == today:
+        used += int(counted)
+
     require(used <= daily_bytes, "statement.quota", cause="attachments", signer=signer, limit=daily_bytes)
     transaction.kv_put(_QUOTA, signer, b"%b %d" % (today, used))
 
@@ -197,15 +208,16 @@ class CoordinatorServicer:
         limits: Limits,
         artifacts: ArtifactService,
     ) -> None:
-        # Transfers have their own threads, so that a slow disk cannot hold up the other RPCs.
         self._artifacts = artifacts
-        self.transfer_threads = ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
         self._writer = writer
         self._membership = membership
         self._published = get_published
         self._find_release_keys = find_release_keys
         self._limits = limits
         self._get_notification_status = get_notification_status
+
+        # Transfers have their own threads, so that a slow disk cannot hold up the other RPCs.
+        self.transfer_threads = ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
         self.pages = LogPager(writer)
 
     async def SubmitStatement(self, request: wire.SubmitStatementRequest, slot: ConcurrencySlot) -> Message:
@@ -214,14 +226,17 @@ class CoordinatorServicer:
         envelope = read_envelope(request.statement)
         sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
         attachments = {attachment.digest: attachment for attachment in sent}
+
         work = partial(take_statement, envelope, attachments, self._limits.attached_bytes_per_day)
         statement, is_new = await slot.in_writer(self._writer, work)
+
         response = wire.SubmitStatementResponse(statement_digest=statement.digest, duplicate=not is_new)
         if isinstance(statement, Request | Decision | RequestDeclaration):
             digest = statement.digest if isinstance(statement, Request) else statement.request
             response.request_digest = digest
             with suppress(QuorumsealError):  # The statement is in the log, so this RPC must not fail anymore.
-                response.request_state = (await self._ceremony(slot, digest)).ending or "open"
+                ceremony = await self._ceremony(slot, digest)
+                response.request_state = ceremony.ending or "open"
         return response
 
     async def RequestReleaseForJob(
@@ -235,18 +250,21 @@ class CoordinatorServicer:
         chunk = ArtifactChunk(size=request.size, data=request.data)
         state = self._state()
         require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
+
         if not request.request_digest:
             write = partial(self._artifacts.write_shipped, slot.caller, state)
         else:
             ceremony = await self._ceremony(slot, check_digest(request.request_digest))
             write = partial(self._artifacts.write, slot.caller, ceremony)
+
         work = partial(write, _read_hash(request.digest), request.offset, chunk)
-        return wire.PutArtifactResponse(received_size=await slot.in_thread(work, self.transfer_threads))
+        received_size = await slot.in_thread(work, self.transfer_threads)
+        return wire.PutArtifactResponse(received_size=received_size)
 
     async def GetArtifact(self, request: wire.GetArtifactRequest, slot: ConcurrencySlot) -> Message:
-        work = partial(
-            self._artifacts.read, slot.caller, self._state(), _read_hash(request.digest), request.offset
-        )
+        state = self._state()
+        digest = _read_hash(request.digest)
+        work = partial(self._artifacts.read, slot.caller, state, digest, request.offset)
         chunk = await slot.in_thread(work, self.transfer_threads)
         return wire.GetArtifactResponse(size=chunk.size, data=chunk.data)
 
@@ -263,14 +281,14 @@ class CoordinatorServicer:
 
     async def GetBundle(self, request: wire.GetBundleRequest, slot: ConcurrencySlot) -> Message:
         digest = check_digest(request.request_digest) if request.request_digest else None
-        found = await slot.in_thread(partial(self._published, digest))
+        published = await slot.in_thread(partial(self._published, digest))
         return wire.GetBundleResponse(
-            bundle_name=found.bundle_name,
-            bundle=found.bundle,
-            status_file=found.status,
-            published_locations=found.places,
-            raw_signatures=found.raw_signatures,
-            signing_delay=found.signing_delay,
+            bundle_name=published.bundle_name,
+            bundle=published.bundle,
+            status_file=published.status,
+            published_locations=published.places,
+            raw_signatures=published.raw_signatures,
+            signing_delay=published.signing_delay,
         )
 
     async def ReadLog(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:
@@ -278,6 +296,7 @@ class CoordinatorServicer:
         origin = request.origin or None
         if slot.caller.witness is not None:
             self._writer.record_witness_position(slot.caller.witness, origin, request.start_index)
+
         page = await self.pages.read(slot, origin, request.start_index, wait_seconds)
         return wire.ReadLogResponse(
             origin=page.origin,
@@ -294,9 +313,8 @@ class CoordinatorServicer:
     ) -> Message:
         require(len(request.checkpoint) <= MAX_COSIGNATURE_BYTES, "limit.size")
         slot.budget.charge(_COSIGN_COST)
-        return wire.SubmitCosignatureResponse(
-            logged=await slot.wait_for(self._writer.cosign(request.checkpoint))
-        )
+        is_logged = await slot.wait_for(self._writer.cosign(request.checkpoint))
+        return wire.SubmitCosignatureResponse(logged=is_logged)
 
     async def BatchGetAttachments(
         self, request: wire.BatchGetAttachmentsRequest, slot: ConcurrencySlot
@@ -312,8 +330,10 @@ class CoordinatorServicer:
         sent = await slot.in_thread(partial(read_object, request.proposal, Proposal))
         work = partial(take_proposal, sent, self._writer.keys, slot.caller.account)
         await slot.in_writer(self._writer, work)
+
         with suppress(QuorumsealError):  # The proposal is stored, so adoption is retried in the background.
             await slot.in_writer(self._writer, self._membership.adopt)
+
         digest = digest_of(sent.policy_payload)
         head = self._writer.head
         is_adopted = head is not None and digest in head.state.policy.lineage
@@ -344,6 +364,7 @@ class CoordinatorServicer:
     async def CreateInvitation(self, request: wire.CreateInvitationRequest, slot: ConcurrencySlot) -> Message:
         require(slot.caller.is_in_root, "invitation.not_allowed")
         require(request.name != slot.caller.name, "invitation.not_allowed")
+
         require(len(request.secret) == CODE_BYTES, "message.malformed")
         page = request.approval_page or None
         require(page is None or is_page_origin(page), "message.malformed")
@@ -353,6 +374,7 @@ class CoordinatorServicer:
             name = check_name(request.name)
         except FormatError:
             raise QuorumsealError("message.malformed") from None
+
         invitation = Invitation(
             name=name, organization=self._membership.organization, address="", code=request.secret
         )
@@ -367,6 +389,7 @@ class CoordinatorServicer:
         invitation = members.snapshot.credentials.get(slot.caller.key.id)
         if invitation is None:
             raise QuorumsealError("invitation.unknown")
+
         check_usable(invitation, members, at=self._writer.clock.now())
         return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
 
@@ -384,26 +407,32 @@ class CoordinatorServicer:
             await self.pages.wait_while_serving(slot, coming, POLL_SECONDS)
         finally:
             task.cancel()
-        return wire.PollSigningTaskResponse(task=None if task.cancelled() else await coming)
+
+        if task.cancelled():
+            return wire.PollSigningTaskResponse(task=None)
+        return wire.PollSigningTaskResponse(task=await coming)
 
     async def GetReleaseKeyStatus(
         self, request: wire.GetReleaseKeyStatusRequest, slot: ConcurrencySlot
     ) -> Message:
-        release = request.release and check_release_name(request.release)
+        release = check_release_name(request.release) if request.release else ""
         status = await slot.in_thread(partial(self._release_keys().find_status, release))
+
+        awaited_holders = [
+            wire.AwaitedHolder(subject=subject, name=holder.name, reason=holder.reason)
+            for subject, holders in status.waiting.items()
+            for holder in holders
+        ]
         return wire.GetReleaseKeyStatusResponse(
             policy_receipts=map(write_envelope, status.receipts),
             certificate_signatures=status.certificates,
             unsigned_releases=status.unsigned,
-            awaited_holders=[
-                wire.AwaitedHolder(subject=subject, name=holder.name, reason=holder.reason)
-                for subject, holders in status.waiting.items()
-                for holder in holders
-            ],
+            awaited_holders=awaited_holders,
         )
 
     def _release_keys(self) -> ReleaseKeyCalls:
-        if (calls := self._find_release_keys()) is None:
+        calls = self._find_release_keys()
+        if calls is None:
             raise QuorumsealError("service.unknown")
         return calls
 
@@ -414,8 +443,9 @@ class CoordinatorServicer:
         return head.state
 
     async def _ceremony(self, slot: ConcurrencySlot, digest: str) -> CeremonyState:
-        if (found := self._state().open_ceremonies.get(digest)) is not None:
-            return found
+        open_ceremony = self._state().open_ceremonies.get(digest)
+        if open_ceremony is not None:
+            return open_ceremony
         return await self._read(slot, lambda history, _: load_ceremony(history, digest))
 
     async def _read(self, slot: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
@@ -447,10 +477,16 @@ def _read_attachments(
     for digest in map(check_digest, at_most(MAX_DIGESTS_PER_CALL, request.digests)):
         if size > _MAX_BATCH_BYTES:
             answer.deferred_digests.append(digest)
-        elif found := transaction.attachments([digest]).get(digest):
-            size += len(found.data)
-            if size > _MAX_BATCH_BYTES and (answer.attachments or not request.allow_large):
-                answer.deferred_digests.append(digest)
-            else:
-                answer.attachments.append(found.data)
+            continue
+
+        attachment = transaction.attachments([digest]).get(digest)
+        if not attachment:
+            continue
+
+        size += len(attachment.data)
+        may_exceed_limit = request.allow_large and not answer.attachments
+        if size <= _MAX_BATCH_BYTES or may_exceed_limit:
+            answer.attachments.append(attachment.data)
+        else:
+            answer.deferred_digests.append(digest)
     return answer

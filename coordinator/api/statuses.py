@@ -28,8 +28,11 @@ def status_of(error: QuorumsealError) -> StatusCode:
     """Return the gRPC status code for an error. The default is ``FAILED_PRECONDITION``."""
     if error.code in RETRYABLE_CODES | HALTED_CODES:
         return StatusCode.UNAVAILABLE
-    matches = (status for status, pattern in _STATUSES.items() if re.fullmatch(pattern, error.code))
-    return next(matches, StatusCode.FAILED_PRECONDITION)
+
+    for status, pattern in _STATUSES.items():
+        if re.fullmatch(pattern, error.code):
+            return status
+    return StatusCode.FAILED_PRECONDITION
 
 
 def message_of(error: QuorumsealError) -> str:
