@@ -50,22 +50,29 @@ def write_backup(database: str, file: Path, organization: str, *, replace: bool 
     """Write a validated backup to a file, and return its log head. The coordinator can keep running."""
     if file.exists() and not replace:
         raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
+
     is_older = read_version(database, organization) < VERSION
     with closing(Engines(database)) as engines, _draft(file) as draft:
         # Rows are copied instead of pages, because the free space in a page can still contain a key.
         with closing(Engines(str(draft))) as copy:
             copy_database(engines, copy)
         _mark_as_copy(draft)
+
         # The backup keeps its old schema so that the older program can use it. Only a copy is upgraded.
         with _draft(file) as trial:
-            opened = (
-                open_backup(draft, trial, organization) if is_older else Storage(str(draft), organization)
-            )
+            if is_older:
+                opened = open_backup(draft, trial, organization)
+            else:
+                opened = Storage(str(draft), organization)
             with closing(opened), opened.reading() as reader:
                 head = load_head(reader)
+
         _mark_as_copy(draft)
         sync_to_disk(draft)
-        (os.replace if replace else os.link)(draft, file)  # Unlike a rename, a link never overwrites a file.
+        if replace:
+            draft.replace(file)
+        else:
+            os.link(draft, file)  # Unlike a rename, a link never overwrites a file.
         return head
 
 
@@ -88,13 +95,15 @@ def record_backup(database: str, organization: str, at: datetime) -> None:
 def find_last_backup(transaction: Transaction) -> datetime | None:
     """Return the time that ``record_backup`` saved, unless it is missing or damaged."""
     with suppress(ValueError, OverflowError, OSError):
-        return datetime.fromtimestamp(int(transaction.kv_get(*_LAST_BACKUP) or b""), UTC)
+        if stored := transaction.kv_get(*_LAST_BACKUP):
+            return datetime.fromtimestamp(int(stored), UTC)
     return None
 
 
 def replace_database(database: str, file: Path) -> str | None:
     """Replace a database with a file from ``temporary_directory``. Return where any previous data is now."""
     _mark_as_copy(file)
+
     if target := file_of(database):
         with os.fdopen(lock_file(target)):
             sync_to_disk(file)
@@ -102,6 +111,7 @@ def replace_database(database: str, file: Path) -> str | None:
             file.replace(target)
             sync_to_disk(target.parent)
         return former
+
     with closing(Engines(str(file))) as original, closing(Engines(database)) as replaced:
         schema = copy_database(original, replaced)
     return f"schema {schema} of the database" if schema else None
@@ -125,18 +135,22 @@ def abandon_database(database: str) -> None:
 def organization_of_backup(file: Path) -> str:
     """Return the organization that a backup claims to belong to. The claim is not authenticated."""
     with _reading(file) as backup:
-        return check_name(str(backup.execute("SELECT min(organisation) FROM identity").fetchone()[0]))
+        row = backup.execute("SELECT min(organisation) FROM identity").fetchone()
+        return check_name(str(row[0]))
 
 
 def open_backup(file: Path, draft: Path, organization: str) -> Storage:
     """Copy a backup to the temporary file ``draft``, upgrade the copy's schema if needed, and open it."""
     with _reading(file) as original, closing(sqlite3.connect(draft)) as copy:
         original.backup(copy)
+
         # SQLite stores a value of any type in any column, which the readers do not expect.
         for table in tables_of(read_version(str(draft), organization)):
             tests = (f"typeof({column.name}) != '{_TYPES[column.type.python_type]}'" for column in table.c)
-            if copy.execute(f"SELECT 1 FROM {table.name} WHERE {' OR '.join(tests)}").fetchone():  # noqa: S608
+            mistyped_rows = f"SELECT 1 FROM {table.name} WHERE {' OR '.join(tests)}"  # noqa: S608
+            if copy.execute(mistyped_rows).fetchone():
                 raise _unusable(f"its table {table.name} has been edited", "Use a different backup.")
+
     if read_version(str(draft), organization) < VERSION:
         with closing(Engines(str(draft))) as engines, engines.writing() as connection:
             migrate(connection)
@@ -150,10 +164,9 @@ def _reading(file: Path) -> Iterator[sqlite3.Connection]:
         with closing(sqlite3.connect(f"{file.resolve().as_uri()}?mode=ro&immutable=1", uri=True)) as backup:
             yield backup
     except sqlite3.DatabaseError as error:
+        reason = f"cannot read or copy {shell_quote(str(file))}: {visible(str(error))}"
         next_step = "Check the free space next to the database, or use a different backup."
-        raise _unusable(
-            f"cannot read or copy {shell_quote(str(file))}: {visible(str(error))}", next_step
-        ) from None
+        raise _unusable(reason, next_step) from None
 
 
 def _mark_as_copy(draft: Path) -> None:
@@ -167,6 +180,7 @@ def _move_aside(target: Path) -> str | None:
     """Rename a database and its journal files. SQLite would apply a leftover journal to the new database."""
     names = (f"{target}.before-{number}" for number in count(1))
     new_path = next(name for name in names if not Path(name).exists())
+
     existed = target.exists()
     for suffix in (*_SIDE_FILE_SUFFIXES, ""):
         with suppress(FileNotFoundError):
@@ -180,9 +194,11 @@ def temporary_directory(database: str, data_dir: Path) -> Iterator[Path]:
 
     The system's temporary directory is often too small for a database, especially in a container.
     """
-    parent = file.parent if (file := file_of(database)) else data_dir
+    file = file_of(database)
+    parent = file.parent if file else data_dir
     with on_os_error(f"Cannot write to {shell_quote(str(parent))}", "Check its permissions and free space."):
         directory = TemporaryDirectory(prefix=".restore-", dir=parent)
+
     with directory as path:
         yield Path(path)
 
@@ -205,6 +221,7 @@ def _draft(file: Path) -> Iterator[Path]:
             if not error.is_disk_full:  # The database is only read, so a full disk must be the backup's.
                 raise
             reason = "the disk is full"
+
         next_step = "Check that the directory exists, has free space, and is writable."
         raise _unusable(f"cannot write to {file.parent}: {reason}", next_step) from None
 

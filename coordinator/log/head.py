@@ -32,7 +32,10 @@ def grow_tree(tree: Frontier, entries: Iterable[bytes]) -> tuple[Frontier, list[
     grown, nodes = tree.extend(map(leaf_hash, entries))
     hashes: list[bytes] = []
     for node in nodes:
-        hashes.append(hashes.pop() + node.hash if node.level else node.hash)
+        if node.level == 0:
+            hashes.append(node.hash)
+        else:  # The latest leaf has completed this subtree.
+            hashes[-1] += node.hash
     return grown, hashes
 
 
@@ -50,14 +53,20 @@ def prove(transaction: Transaction, first: int, index: int, size: int) -> Sequen
 def _read_nodes(
     transaction: Transaction, first: int, wanted: Iterable[NodePosition]
 ) -> dict[NodePosition, bytes]:
+    # A node is stored in the row of the last entry that it covers.
     positions = {node: first + ((node.index + 1) << node.level) - 1 for node in wanted}
-    hashes = transaction.read_nodes({*positions.values()}) if positions else {}
-    found = {
-        node: hashes.get(at, b"")[node.level * HASH_SIZE :][:HASH_SIZE] for node, at in positions.items()
-    }
-    if any(len(node_hash) != HASH_SIZE for node_hash in found.values()):
-        raise incomplete()
-    return found
+    if not positions:
+        return {}
+    rows = transaction.read_nodes(set(positions.values()))
+
+    hashes = {}
+    for node, position in positions.items():
+        offset = node.level * HASH_SIZE
+        node_hash = rows.get(position, b"")[offset : offset + HASH_SIZE]
+        if len(node_hash) != HASH_SIZE:
+            raise incomplete()
+        hashes[node] = node_hash
+    return hashes
 
 
 class LogHead(Frozen):
@@ -93,15 +102,17 @@ def load_head(transaction: Transaction) -> LogHead | None:
     """
     if not transaction.size:
         return None
+
     checkpoint, snapshot = transaction.read_head()
     try:
         state = read_snapshot(snapshot, transaction)
         signed = open_log_checkpoint(checkpoint, state.policy.log)
     except QuorumsealError as error:
         raise incomplete() from error
+
     head = LogHead(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
     tree = read_frontier(transaction, state.first, signed.size)
-    if (state.size, state.checkpoint, state.witness_state.tree) != (transaction.size, signed, tree):
+    if state.size != transaction.size or state.checkpoint != signed or state.witness_state.tree != tree:
         raise incomplete()
     return head
 
@@ -111,17 +122,23 @@ def move_head(transaction: Transaction, head: LogHead | None, state: LogState, c
 
     The entries must all belong to one log, which is either the current log or a new log that replaces it.
     """
-    tree = Frontier()
-    finished = () if head is None else head.finished
-    if head is not None and head.state.first == state.first:
+    finished: tuple[StoredLog, ...]
+    if head is None:
+        tree = Frontier()
+        finished = ()
+    elif head.state.first == state.first:
         tree = head.state.witness_state.tree
-    elif head is not None:
+        finished = head.finished
+    else:  # A new log replaces the current one.
         transaction.finish_log(head.log)
+        tree = Frontier()
         finished = head.logs
+
     added = transaction.added[: state.size - transaction.size]
     grown, nodes = grow_tree(tree, (stored.entry.data for stored in added))
     if grown != state.witness_state.tree:
         raise ValueError("the added entries do not match the log state")
+
     transaction.write_entries(nodes, checkpoint=checkpoint, snapshot=write_snapshot(state))
     return LogHead(state=state, checkpoint=checkpoint, finished=finished)
 

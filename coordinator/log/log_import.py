@@ -45,15 +45,21 @@ def read_database(storage: Storage) -> Iterator[Item]:
     """Yield a database's unverified logs and attachments as a log export, ignoring its snapshot and index."""
     with storage.reading() as reader:
         finished = reader.read_finished_logs()
-        checkpoint = reader.read_head()[0]
+        checkpoint, _ = reader.read_head()
         origin = checkpoint.split(b"\n")[0].decode(errors="replace")
         first = sum(log.size for log in finished)
         current = StoredLog(origin=origin, first=first, size=reader.size - first, checkpoint=checkpoint)
-        if not all(0 <= log.first <= log.first + log.size <= reader.size for log in (*finished, current)):
-            raise _unusable("its list of logs does not match its entries")
-        for log in (*finished, current) if reader.size else ():
-            entries = read_entries(reader, log.first, log.first + log.size)
-            yield from split_into_pages(log.origin, entries, log.checkpoint, is_last=log is current)
+
+        logs = (*finished, current)
+        for log in logs:
+            if not 0 <= log.first <= log.first + log.size <= reader.size:
+                raise _unusable("its list of logs does not match its entries")
+
+        if reader.size:
+            for log in logs:
+                entries = read_entries(reader, log.first, log.first + log.size)
+                yield from split_into_pages(log.origin, entries, log.checkpoint, is_last=log is current)
+
         for rows in read_rows(reader.connection, attachments):
             yield from (Attachment(data=row.data) for row in rows)
         deque(read_rows(reader.connection, papers), maxlen=0)  # This finds damage before they are copied.
@@ -61,10 +67,11 @@ def read_database(storage: Storage) -> Iterator[Item]:
 
 def read_entries(reader: Transaction, start: int = 0, end: int | None = None) -> Iterator[bytes]:
     """Yield the stored entries in ``[start, end)``, or all of them, reading only a few at a time."""
-    end = reader.size if end is None else end
-    while found := reader.read_entries(start, min(end, start + _ENTRIES_PER_WRITE), max_bytes=1 << 20):
-        yield from found
-        start += len(found)
+    if end is None:
+        end = reader.size
+    while entries := reader.read_entries(start, min(end, start + _ENTRIES_PER_WRITE), max_bytes=1 << 20):
+        yield from entries
+        start += len(entries)
 
 
 def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogHead:
@@ -75,8 +82,10 @@ def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogH
     """
     with storage.writing() as transaction:
         head = load_head(transaction)
+        size_before = transaction.size
+        transaction.cache = LabelCache()
+
         has_pages = False
-        transaction.cache, size_before = LabelCache(), transaction.size
         for item in items:
             if isinstance(item, LogPage) and item.origin:
                 head = _import_page(transaction, head, item, at)
@@ -89,40 +98,61 @@ def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogH
             elif isinstance(item, Attachment):
                 transaction.put_attachment(item)
                 transaction.flush()
+
         if head is None or not has_pages:
             raise _unusable("it does not contain a log")
         _check_signed(head)
+
         if transaction.size > size_before and not has_moved(transaction.connection):
             forget_location(transaction.connection)
     return head
 
 
 def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, at: datetime) -> LogHead:
+    """Compare a page with the entries that are already stored, append the rest, and return the new head."""
     log = None if head is None else head.find_log(page.origin)
-    if not 0 <= page.start <= (0 if log is None else log.size):
+    stored_size = 0 if log is None else log.size
+    if not 0 <= page.start <= stored_size:
         raise _unusable("there is a gap between the entries in the database and the entries in the file")
-    fresh = page.entries
-    if head is not None and log is not None:
-        known = min(log.size - page.start, len(page.entries))
-        _check_same(transaction, log.first + page.start, page.entries[:known])
-        fresh = page.entries[known:]
+
+    if head is None or log is None:  # The page starts a log.
+        if head is not None:
+            _check_signed(head)
+        return _append_entries(transaction, head, page, page.entries, at)
+
+    known = min(log.size - page.start, len(page.entries))
+    _check_same(transaction, log.first + page.start, page.entries[:known])
+
+    fresh = page.entries[known:]
+    if log in head.finished:
         # A finished log cannot grow, so it may only lack entries that its seal does not have to cover.
-        if log in head.finished and any(is_effective(read_entry(data)) for data in fresh):
+        if any(is_effective(read_entry(data)) for data in fresh):
             raise _conflict()
-        if log in head.finished or not fresh:
-            has_end = page.checkpoint and not head.checkpoint and page.start + known == head.log.size
-            return move_head(transaction, head, head.state, page.checkpoint) if has_end else head
-    elif head is not None:
-        _check_signed(head)
+    elif fresh:
+        return _append_entries(transaction, head, page, fresh, at)
+
+    # The page adds no entries, but it may have the checkpoint that the head still lacks.
+    ends_at_head = page.start + known == head.log.size
+    if page.checkpoint and not head.checkpoint and ends_at_head:
+        return move_head(transaction, head, head.state, page.checkpoint)
+    return head
+
+
+def _append_entries(
+    transaction: Transaction, head: LogHead | None, page: LogPage, fresh: tuple[bytes, ...], at: datetime
+) -> LogHead:
+    """Check and store ``fresh``, which is the part of the page that the database lacks."""
     for start in range(0, len(fresh), _ENTRIES_PER_WRITE):
         state = None if head is None else head.state
         for data in fresh[start : start + _ENTRIES_PER_WRITE]:
             state = _apply_entry(state, read_entry(data), transaction, at)
             if state.policy.log.origin != page.origin:
                 raise _unusable("it mixes the entries of two logs")
+
         if state is not None:
             is_last = start + _ENTRIES_PER_WRITE >= len(fresh)
             head = move_head(transaction, head, state, page.checkpoint if is_last else b"")
+
     if head is None:
         raise _unusable("it does not contain a log")
     return head

@@ -128,27 +128,30 @@ def rebuild_database(
     """
     with temporary_directory(database, data_dir) as directory:
         with ExitStack() as stack:
-            own = _NEW_DATABASE if former_database else DATABASE
-            databases = {DATABASE: former_database or database, own: database}
+            # 1. Replay the sources, and choose the history that has everything.
+            destination = _NEW_DATABASE if former_database else DATABASE
+            databases = {DATABASE: former_database or database, destination: database}
             replayer = _Replayer(stack, directory, databases, organization, at)
             kept = replayer.replay([name for name in (*databases, *files) if name not in discarded])
             winner = _choose(kept)
-            # An invented organization of the same name must not get to block keys or to mark versions.
-            first = _first_policy(winner)
-            others = replayer.replay(discarded)
-            related = [other for other in others if first and _first_policy(other) == first]
-            losses = tuple(loss for other in related for loss in _find_losses(other, winner))
-            sources = [*{source.name: source for branch in kept for source in branch.sources}.values()]
-            current = next((source.storage for source in winner.sources if source.name == own), None)
+            sources = _distinct_sources(kept)
+
+            # 2. Find what only the discarded sources have.
+            related = _replay_related(replayer, discarded, winner)
+            losses = tuple(loss for branch in related for loss in _find_losses(branch, winner))
+
+            # 3. Decide whether to append to the current database, or to prepare its replacement.
+            current = _find_storage(winner, destination)
             if current is None or former_database or discarded or any(map(is_backup, files)):
                 target = winner.storage
             else:
                 target = current
+
+            # 4. Give the target the chosen history, and the marks of what was discarded.
             if head := _find_head(winner.storage):
                 check_head(head)
-                items = (item for source in sources if source.storage is not target for item in source.read())
-                attachments = (item for item in items if isinstance(item, Attachment))
-                head = import_log(target, chain(read_database(winner.storage), attachments), at=at)
+                items = chain(read_database(winner.storage), _read_attachments(sources, but=target))
+                head = import_log(target, items, at=at)
                 related_sources = [source for branch in (*kept, *related) for source in branch.sources]
                 _store_marks(target, head, losses, related_sources)
             elif discarded:
@@ -158,15 +161,10 @@ def rebuild_database(
             if target is current:
                 return RestoreResult(head=head, losses=losses)
 
+            # 5. Add the data that is not in the log, and replace the database.
             check_stopped()
             intact = _find_intact_database(sources)
-            for source in sources:
-                if source.storage is not None and source.storage is not intact:
-                    _copy_evidence(source.storage, target)
-                    restore_signatures(source.storage, target)
-            if intact is not None:
-                _copy_evidence(intact, target)
-                copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND, *EVIDENCE_KINDS})
+            _copy_unlogged_data(sources, intact, target, restore_signatures)
         former = replace_database(database, Path(str(target.engines.file)))
 
     return RestoreResult(
@@ -176,6 +174,55 @@ def rebuild_database(
         losses=losses,
         has_invitations=intact is not None,
     )
+
+
+def _distinct_sources(branches: Sequence[_Branch]) -> list[_Source]:
+    """Return each source once, although it may agree with several branches."""
+    by_name = {source.name: source for branch in branches for source in branch.sources}
+    return list(by_name.values())
+
+
+def _replay_related(replayer: "_Replayer", names: Sequence[Path], winner: _Branch) -> list[_Branch]:
+    """Replay sources, and return the branches that have the same first policy as the winner.
+
+    An invented organization of the same name must not get to block keys or to mark versions.
+    """
+    first_policy = _first_policy(winner)
+    branches = replayer.replay(names)
+    if not first_policy:
+        return []
+    return [branch for branch in branches if _first_policy(branch) == first_policy]
+
+
+def _find_storage(branch: _Branch, name: Path) -> Storage | None:
+    """Return the named database, if it agrees with the branch."""
+    for source in branch.sources:
+        if source.name == name:
+            return source.storage
+    return None
+
+
+def _read_attachments(sources: Sequence[_Source], *, but: Storage) -> Iterator[Attachment]:
+    for source in sources:
+        if source.storage is not but:
+            yield from (item for item in source.read() if isinstance(item, Attachment))
+
+
+def _copy_unlogged_data(
+    sources: Sequence[_Source],
+    intact: Storage | None,
+    target: Storage,
+    restore_signatures: Callable[[Storage, Storage], None],
+) -> None:
+    """Copy evidence and release signatures from every database, and other items only from the intact one."""
+    for source in sources:
+        if source.storage is not None and source.storage is not intact:
+            _copy_evidence(source.storage, target)
+            restore_signatures(source.storage, target)
+
+    if intact is not None:
+        _copy_evidence(intact, target)
+        copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND, *EVIDENCE_KINDS})
 
 
 def _copy_evidence(source: Storage, target: Storage) -> None:
@@ -204,12 +251,16 @@ def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str
     listed = [
         (log.position, discarded_of(log.policy) | blocks_of(log.policy)) for log in all_logs(transaction)
     ]
+
     marks = set[str]()
     for name, origin in transaction.kv_items(DISCARDED_KIND).items():
         first = find_first_position(transaction, origin.decode(errors="replace"))
         if first is None or not any(position > first and name in names for position, names in listed):
             marks.add(name)
-    return frozenset(name for name in marks if "@" in name), listed_keys(state.policy, state.root) & marks
+
+    versions = frozenset(name for name in marks if "@" in name)
+    blocks = listed_keys(state.policy, state.root) & marks
+    return versions, blocks
 
 
 def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources: Sequence[_Source]) -> None:
@@ -218,19 +269,28 @@ def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources
     A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
     """
     origin = head.state.policy.log.origin.encode()
-    in_backups = set[str]()
     marks = {name for loss in losses for name in (_ANY_LOSS, loss.release, *loss.keys) if name}
+
+    in_backups = set[str]()
     for source in sources:
-        if source.storage is not None:
-            with source.storage.reading() as reader:
-                found = marks if source.name in (DATABASE, _NEW_DATABASE) else in_backups
-                found.update(*read_marks(reader, head.state))
-                if reader.kv_items(DISCARDED_KIND).get(_ANY_LOSS) == origin:
-                    found.add(_ANY_LOSS)
+        if source.storage is None:
+            continue
+        with source.storage.reading() as reader:
+            versions, blocks = read_marks(reader, head.state)
+            in_source = set(versions | blocks)
+            if reader.kv_items(DISCARDED_KIND).get(_ANY_LOSS) == origin:
+                in_source.add(_ANY_LOSS)
+
+        if source.name in (DATABASE, _NEW_DATABASE):
+            marks |= in_source
+        else:
+            in_backups |= in_source
+
     if in_backups - marks:
         reason = "Nothing was changed, because a backup was made while a recovery was discarding a history"
         next_step = "Name that history's files with --new-log and --discard again, or use an earlier backup."
         raise UserFacingError("backup.unusable", reason, next_step)
+
     with target.writing() as writer:
         for name in marks:
             writer.kv_put(DISCARDED_KIND, name, origin)
@@ -258,32 +318,43 @@ class _Replayer:
     def replay(self, names: Sequence[Path]) -> list[_Branch]:
         """Return a branch for each different history. There is always one, but its log may be empty."""
         sources = list[_Source]()
-        branches = list[_Branch]()
         for name in dict.fromkeys(names):
             with self._reading(name):
                 sources.append(self._open(name))
+
+        branches = list[_Branch]()
         for source in sorted(sources, key=lambda source: source.size, reverse=True):
-            if not [branch for branch in branches if _try_to_add(source, branch, self._at)]:
+            # A source that ends before a split agrees with several branches, and joins all of them.
+            has_branch = False
+            for branch in branches:
+                if _try_to_add(source, branch, self._at):
+                    has_branch = True
+
+            if not has_branch:
                 with self._reading(source.name):
-                    _add(source, branch := self._new_branch(), self._at)
+                    branch = self._new_branch()
+                    _add(source, branch, self._at)
                     branches.append(branch)
+
         return branches or [self._new_branch()]
 
     def _open(self, name: Path) -> _Source:
         storage = None
-        read = partial(read_transfer_file, str(name))
         if name in self._databases:
-            storage = self._stack.enter_context(closing(Storage(self._databases[name], self._organization)))
+            storage = Storage(self._databases[name], self._organization)
+            self._stack.enter_context(closing(storage))
             _find_head(storage)  # Entries cannot be appended to a database whose head is damaged.
         elif is_backup(name):
-            storage = self._stack.enter_context(
-                closing(open_backup(name, self._new_file(), self._organization))
-            )
-        if storage is not None:
+            storage = open_backup(name, self._new_file(), self._organization)
+            self._stack.enter_context(closing(storage))
+
+        if storage is None:
+            read = partial(read_transfer_file, str(name))
+        else:
             read = partial(read_database, storage)
-        return _Source(
-            name, read, sum(len(item.entries) for item in read() if isinstance(item, LogPage)), storage
-        )
+
+        size = sum(len(item.entries) for item in read() if isinstance(item, LogPage))
+        return _Source(name, read, size, storage)
 
     def _new_branch(self) -> _Branch:
         storage = Storage(str(self._new_file()), self._organization, create=True)
@@ -303,9 +374,12 @@ class _Replayer:
                 code = "clock.behind" if error.code == "log.time" else "backup.unusable"
                 next_step = "Check this computer's clock. If it is correct, give that file to your auditor."
                 error = UserFacingError(code, f"its log is invalid ({error.code_and_cause})", next_step)
+
             if name in self._databases and error.code in _DAMAGE:
-                self.is_damaged |= name == DATABASE
+                if name == DATABASE:
+                    self.is_damaged = True
                 return
+
             error.lead = f"Nothing was changed, because {shell_quote(str(name))} cannot be restored"
             raise error from None
 
@@ -316,9 +390,11 @@ def _add(source: _Source, branch: _Branch, at: datetime) -> None:
 
     def read_pages() -> Iterator[LogPage]:
         done = 0
-        for page in (item for item in source.read() if isinstance(item, LogPage)):
-            yield page
-            show(done := done + len(page.entries), source.size)
+        for item in source.read():
+            if isinstance(item, LogPage):
+                yield item
+                done += len(item.entries)
+                show(done, source.size)
 
     try:
         if source.size:
@@ -339,8 +415,21 @@ def _choose(branches: Sequence[_Branch]) -> _Branch:
     """Return the branch that has every effective entry of the others, or raise ``log.fork``."""
     pairs = [(side, kept, _find_losses(side, kept)) for side, kept in permutations(branches, 2)]
     losers = [kept for _, kept, losses in pairs if losses]
-    if winners := [branch for branch in branches if branch not in losers]:
-        return max(winners, key=lambda branch: any(source.name == DATABASE for source in branch.sources))
+    winners = [branch for branch in branches if branch not in losers]
+    if not winners:
+        raise _explain_conflict(branches, pairs)
+
+    # Among equally complete histories, prefer the one that the current database agrees with.
+    for branch in winners:
+        if any(source.name == DATABASE for source in branch.sources):
+            return branch
+    return winners[0]
+
+
+def _explain_conflict(
+    branches: Sequence[_Branch], pairs: Sequence[tuple[_Branch, _Branch, list[Loss]]]
+) -> UserFacingError:
+    """Return ``log.fork``. Each item of ``pairs`` has two branches, and what only the first contains."""
     error = UserFacingError(
         "log.fork",
         "Nothing was changed, because the sources have conflicting histories",
@@ -350,24 +439,35 @@ def _choose(branches: Sequence[_Branch]) -> _Branch:
     )
     if len({_first_policy(branch) for branch in branches}) > 1:
         error.warnings += ("These sources belong to different organizations that have the same name.",)
+
     for branch in branches:
-        own = (source for source in branch.sources if any(source not in other.sources for other in branches))
-        names = ", ".join(shell_quote(str(source.name)) for source in own)
-        texts = (text for side, _, losses in pairs if side is branch for text in loss_texts(losses))
-        error.warnings += (f"Only in {names}: {'; '.join(dict.fromkeys(texts)) or 'nothing'}.",)
-    raise error
+        names = []
+        for source in branch.sources:
+            if any(source not in other.sources for other in branches):
+                names.append(shell_quote(str(source.name)))
+
+        texts = list[str]()
+        for side, _, losses in pairs:
+            if side is branch:
+                texts.extend(loss_texts(losses))
+
+        summary = "; ".join(dict.fromkeys(texts)) or "nothing"
+        error.warnings += (f"Only in {', '.join(names)}: {summary}.",)
+    return error
 
 
 def _find_losses(discarded: _Branch, kept: _Branch) -> list[Loss]:
     with discarded.storage.reading() as old, kept.storage.reading() as new:
-        readers = ((reader, head) for reader in (old, new) if (head := load_head(reader)))
-        return find_losses(
-            *(History(head.state, reader, partial(read_entries, reader)) for reader, head in readers)
-        )
+        histories = []
+        for reader in (old, new):
+            if head := load_head(reader):
+                histories.append(History(head.state, reader, partial(read_entries, reader)))
+        return find_losses(*histories)
 
 
 def _first_policy(branch: _Branch) -> str | None:
-    return head.state.policy.lineage[0] if (head := _find_head(branch.storage)) else None
+    head = _find_head(branch.storage)
+    return head.state.policy.lineage[0] if head else None
 
 
 def _find_head(storage: Storage) -> LogHead | None:

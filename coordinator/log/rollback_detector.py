@@ -77,6 +77,7 @@ class HighWaterMark:
         """Read the newest valid slot. A missing file is accepted, but a damaged file raises an error."""
         if self.file is None:
             return
+
         try:
             with self.file.open("rb") as stream:
                 slots = [stream.read(_SLOT_BYTES).rstrip(b"\0") for _ in range(2)]
@@ -86,8 +87,10 @@ class HighWaterMark:
             raise self._unusable(
                 f"cannot be read: {error.strerror}", "Give the coordinator's user permission to read it."
             ) from None
-        if found := [*filter(None, map(_read_slot, slots))]:
-            count, checkpoint = max(found, key=lambda slot: slot[0])
+
+        valid_slots = [slot for slot in map(_read_slot, slots) if slot is not None]
+        if valid_slots:
+            count, checkpoint = max(valid_slots, key=lambda slot: slot[0])
             if count > self._count:  # Otherwise, the checkpoint in memory is at least as new.
                 self._count = count
                 self.reached = checkpoint
@@ -101,11 +104,12 @@ class HighWaterMark:
         """Record a checkpoint durably. After a failure, call this again before writing anything else."""
         if checkpoint == self.reached and self._is_written:
             return
+
         self.reached = checkpoint
         self._is_written = False
         if self.file is not None:
             self._write(self.file, _write_slot(self._count + 1, checkpoint))
-        self._count = self._count + 1
+        self._count += 1
         self._is_written = True
 
     def _write(self, file: Path, slot: bytes) -> None:
@@ -134,11 +138,15 @@ def _write_slot(count: int, checkpoint: Checkpoint) -> bytes:
 
 def _read_slot(slot: bytes) -> tuple[int, Checkpoint] | None:
     try:
-        count, origin, size, root, _ = slot.decode().split("\n")
-        found = int(count), Checkpoint(origin, int(size), bytes.fromhex(root))
+        number, origin, size, root, _ = slot.decode().split("\n")
+        count = int(number)
+        checkpoint = Checkpoint(origin, int(size), bytes.fromhex(root))
     except ValueError:
         return None
-    return found if _write_slot(*found) == slot else None
+
+    if _write_slot(count, checkpoint) != slot:  # This also verifies the slot's checksum.
+        return None
+    return count, checkpoint
 
 
 class RollbackDetector:
@@ -173,18 +181,18 @@ class RollbackDetector:
 
     def examine(self, transaction: Transaction, head: LogHead | None) -> None:
         """Compare a freshly loaded head with all known checkpoints, and update ``error``, without writing."""
-        reached = self.mark.reached
         presented = {**transaction.kv_items(_PRESENTED_KIND), **self._unsaved}.values()
         evidence = [(_read_checkpoint(data), "a member") for data in presented]
-        if reached is not None:
-            evidence.append((reached, "the high-water mark"))
+        if self.mark.reached is not None:
+            evidence.append((self.mark.reached, "the high-water mark"))
         if self._watched_checkpoint is not None:
             evidence.append((self._watched_checkpoint, "this coordinator"))
         self._examined_proofs = transaction.kv_items(_OBSERVED_KIND)
         evidence += [(_read_checkpoint(data), "a coordinator") for data in self._examined_proofs.values()]
-        found = (_find_loss(transaction, head, checkpoint, source) for checkpoint, source in evidence)
-        self._lost = _find_discard(transaction, head) or next(filter(None, found), None)
+
+        self._lost = _find_discard(transaction, head) or _find_first_loss(transaction, head, evidence)
         self._behind_status = _find_status_mismatch(transaction)
+
         location = read_location(transaction.connection)
         if self._waiting is None or location != self._location:
             self._witness_reports.clear()  # These reports belong to an earlier wait.
@@ -203,10 +211,16 @@ class RollbackDetector:
 
     def share_loss(self, transaction: Transaction, head: LogHead | None) -> None:
         """After ``examine``, store any proof of lost log entries, so that standbys also stop appending."""
-        if self._lost is not None and head is not None:
-            for known in filter(None, (self.mark.reached, self._watched_checkpoint)):
-                if known.origin == head.log.origin and not has_checkpoint(transaction, head, known):
-                    transaction.kv_put(_OBSERVED_KIND, known.root.hex(), _write_checkpoint(known))
+        if self._lost is None or head is None:
+            return
+
+        for known in self._known_checkpoints():
+            if known.origin == head.log.origin and not has_checkpoint(transaction, head, known):
+                transaction.kv_put(_OBSERVED_KIND, known.root.hex(), _write_checkpoint(known))
+
+    def _known_checkpoints(self) -> list[Checkpoint]:
+        """Return the checkpoints that this process knows of without asking the database."""
+        return [known for known in (self.mark.reached, self._watched_checkpoint) if known is not None]
 
     def watch(self, head: LogHead | None, *, is_synchronous: bool) -> None:
         """Remember the examined head for comparison after a failover. It must already be replicated."""
@@ -224,12 +238,14 @@ class RollbackDetector:
         if transaction.kv_items(_OBSERVED_KIND) != self._examined_proofs:
             self.examine(transaction, head)
         self._behind_status = _find_status_mismatch(transaction)
+
         if self._has_moved:
             self._store_witness_reports(transaction, head)
             self._waiting = _find_wait(transaction, head)
             if self.error is None:
                 remember_location(transaction.connection)
                 self._has_moved = False
+
         self.watch(head, is_synchronous=is_synchronous(transaction.connection))
 
     def save_presented_checkpoints(self, transaction: Transaction) -> None:
@@ -250,8 +266,9 @@ class RollbackDetector:
         """
         if self._behind_status is not None:
             return self._behind_status
-        known = filter(None, (self.mark.reached, self._watched_checkpoint))
-        return self._lost if any(checkpoint.origin == origin for checkpoint in known) else None
+        if any(checkpoint.origin == origin for checkpoint in self._known_checkpoints()):
+            return self._lost
+        return None
 
     def reset_for_new_log(self) -> None:
         """Reset the detector after a new log has started, because the old log's losses no longer matter."""
@@ -298,15 +315,17 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
     """
     if head is None or not has_moved(transaction.connection):
         return []
+
     # A report is valid only for the location where it was received, so a second restore starts a new wait.
     location = read_location(transaction.connection).encode()
     answered = transaction.kv_items(ANSWERED)
     excused = transaction.kv_items(EXCUSED)
-    unconfirmed = {
-        witness.name.rpartition("/")[2]
-        for witness in head.state.policy.log.witnesses
-        if witness.key.id not in head.state.blocked and answered.get(witness.key.id) != location
-    }
+
+    unconfirmed = set()
+    for witness in head.state.policy.log.witnesses:
+        has_answered = answered.get(witness.key.id) == location
+        if not has_answered and witness.key.id not in head.state.blocked:
+            unconfirmed.add(witness.name.rpartition("/")[2])
     return sorted(name for name in unconfirmed if excused.get(name) != location)
 
 
@@ -316,8 +335,10 @@ def excuse_witness(transaction: Transaction, name: str) -> None:
 
 
 def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:
-    if not (awaited := list_awaited(transaction, head)):
+    awaited = list_awaited(transaction, head)
+    if not awaited:
         return None
+
     return UserFacingError(
         "log.restored",
         f"the database was restored or moved, and these witnesses have not connected: {names_text(awaited)}",
@@ -330,8 +351,12 @@ def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingErro
 
 def _find_discard(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:
     """Return an error if a recovery has discarded stops or releases, which only a new log may follow."""
-    if head is None or head.log.origin.encode() not in transaction.kv_items(DISCARDED_KIND).values():
+    if head is None:
         return None
+    halted_origins = transaction.kv_items(DISCARDED_KIND).values()
+    if head.log.origin.encode() not in halted_origins:
+        return None
+
     reason = "a recovery has discarded log entries, so the policy administrators must start a new log"
     next_step = 'Ask them to sign its proposal with "quorumseal join -". If there is no proposal yet, run:'
     return UserFacingError("log.rolled_back", reason, next_step, command=f"{RESTORE} status.json --new-log")
@@ -367,13 +392,28 @@ def share_loss_at_start(storage: Storage, high_water_mark: Path) -> None:
         detector.share_loss(transaction, head)
 
 
+def _find_first_loss(
+    transaction: Transaction, head: LogHead | None, evidence: list[tuple[Checkpoint, str]]
+) -> UserFacingError | None:
+    for checkpoint, source in evidence:
+        if loss := _find_loss(transaction, head, checkpoint, source):
+            return loss
+    return None
+
+
 def _find_loss(
     transaction: Transaction, head: LogHead | None, known: Checkpoint, source: str
 ) -> UserFacingError | None:
     """Return an error if the database lacks the checkpoint ``known``. ``source`` says who reported it."""
-    log = None if head is None else head.find_log(known.origin)
-    if head is not None and (log in head.finished or has_checkpoint(transaction, head, known)):
-        return None  # By starting a new log, the policy administrators accepted any loss in a finished log.
+    log = None
+    if head is not None:
+        log = head.find_log(known.origin)
+        # By starting a new log, the policy administrators accepted any loss in a finished log.
+        if log in head.finished:
+            return None
+        if has_checkpoint(transaction, head, known):
+            return None
+
     if log is None:
         reason = f"the database does not contain the log {known.origin}, which {source} has seen"
     elif log.size < known.size:
@@ -387,6 +427,7 @@ def _find_loss(
             "Keep all files, and contact your auditor. To propose a new log to the policy administrators:",
             command=f"{RESTORE} status.json --new-log --data-dir NEW",
         )
+
     next_step = (
         'Ask a member to run "quorumseal fetch --log FILE", and restore that file. If no member with the '
         "missing entries is available, add --new-log to propose a new log to the policy administrators:"

@@ -30,15 +30,19 @@ def upgrade_database(database: str, organization: str, backups: Path) -> None:
     """Back up and upgrade the database if its schema is older. An interrupted upgrade is safe to repeat."""
     if read_version(database, organization) == VERSION:
         return
+
     with closing(Engines(database)) as engines, _exclusive_access(engines):
-        if (version := read_version(database, organization)) == VERSION:  # Another process upgraded it.
+        version = read_version(database, organization)
+        if version == VERSION:  # Another process upgraded it.
             return
+
         backup = backups / f"{organization}-version-{version}.backup"
         _log.info("Backing up the database (schema version %d) to %s before upgrading it.", version, backup)
         # Every attempt uses the same file name, so that a service in a restart loop does not fill the disk.
         for draft in backups.glob(f".*{backup.name}.*.draft*"):
             draft.unlink()
         write_backup(database, backup, organization, replace=True)
+
         with engines.writing() as connection:
             migrate(connection)
     _log.info("Upgraded the database to schema version %d.", VERSION)
@@ -51,6 +55,7 @@ def _exclusive_access(engines: Engines) -> Iterator[None]:
         with os.fdopen(lock_file(engines.file)):
             yield
         return
+
     with engines.reading() as connection:
         # This transaction is idle during the whole backup, so the server's own timeout must not apply.
         connection.exec_driver_sql("SET LOCAL idle_in_transaction_session_timeout = 0")
