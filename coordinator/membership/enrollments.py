@@ -49,13 +49,18 @@ def enroll(
         return
     else:
         check_usable(credential, members, at=at)
-    require(
-        (enrollment.name, enrollment.voucher) == (credential.name, credential.key), "enrollment.unauthorized"
-    )
-    require((enrollment.key is None) == credential.is_for_auditor, "enrollment.keys")
-    page = enrollment.key.application if enrollment.key and enrollment.key.is_passkey else None
+
+    require(enrollment.name == credential.name, "enrollment.unauthorized")
+    require(enrollment.voucher == credential.key, "enrollment.unauthorized")
+
+    lacks_signing_key = enrollment.key is None
+    require(lacks_signing_key == credential.is_for_auditor, "enrollment.keys")
+    page = None
+    if enrollment.key and enrollment.key.is_passkey:
+        page = enrollment.key.application
     require(page == credential.page, "enrollment.keys")
     _check_free(enrollment, members)
+
     used_credential = replace(
         credential, envelope=envelope, previous_keys=members.listed.get(credential.name)
     )
@@ -78,18 +83,23 @@ def invite_as(
     Other people's invitations stay valid. Otherwise, a thief with one laptop could cancel the enrollment of a
     victim's new keys, or end an auditor's access. For a passkey, ``page`` is the approval page's origin.
     """
-    own = [entry for entry in members.snapshot.credentials.values() if entry.sponsor_key == sponsor.key.id]
-    if any((entry.name, entry.key) == (name, key) for entry in own):
+    credentials = members.snapshot.credentials.values()
+    sponsored = [credential for credential in credentials if credential.sponsor_key == sponsor.key.id]
+    if any(earlier.name == name and earlier.key == key for earlier in sponsored):
         return  # This is a retry after a lost response.
+
     if email is not None:
         check_invited_address(transaction, members, name, email)
     require(key.id not in _owners_of_keys(members, but=None), "key.taken")
-    others = (entry for entry in own if entry.name != name and entry.key.id in members.active_credentials)
-    count = sum(bool(entry.envelope or (entry.expires and at < entry.expires)) for entry in others)
-    require(count < MAX_OPEN_INVITATIONS, "invitation.too_many", limit=MAX_OPEN_INVITATIONS)
-    for entry in own:
-        if entry.name == name:  # A withdrawn invitation would be kept for weeks, and escape the limit.
-            remove(transaction, EnrollmentCredential, entry.key.id)
+
+    for_others = [earlier for earlier in sponsored if earlier.name != name]
+    open_count = sum(_is_open(earlier, members, at=at) for earlier in for_others)
+    require(open_count < MAX_OPEN_INVITATIONS, "invitation.too_many", limit=MAX_OPEN_INVITATIONS)
+
+    for earlier in sponsored:
+        if earlier.name == name:  # A withdrawn invitation would be kept for weeks, and escape the limit.
+            remove(transaction, EnrollmentCredential, earlier.key.id)
+
     invitation = EnrollmentCredential(
         name=name,
         key=key,
@@ -103,10 +113,19 @@ def invite_as(
     put(transaction, key.id, invitation)
 
 
+def _is_open(invitation: EnrollmentCredential, members: MemberDirectory, *, at: datetime) -> bool:
+    """Return whether an invitation has a pending enrollment, or can still be used for one."""
+    if invitation.key.id not in members.active_credentials:
+        return False
+    if invitation.envelope:
+        return True
+    return invitation.expires is not None and at < invitation.expires
+
+
 def retire_credentials(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
     """Mark ended credentials so that a later policy cannot reactivate them, and delete old credentials."""
-    for name, credential in members.snapshot.credentials.items():
-        is_active = name in members.active_credentials
+    for key_id, credential in members.snapshot.credentials.items():
+        is_active = key_id in members.active_credentials
         if is_active and credential.envelope is not None:
             access_ends = members.find_end_of_access(credential)
             if access_ends is None or at < access_ends:
@@ -114,10 +133,10 @@ def retire_credentials(transaction: Transaction, members: MemberDirectory, *, at
             is_active = False
 
         if credential.expires is None or credential.expires + _RETENTION < at:
-            remove(transaction, EnrollmentCredential, name)
+            remove(transaction, EnrollmentCredential, key_id)
         elif not is_active and not credential.is_over:
             adopt_invited_address(transaction, members, credential)
-            put(transaction, name, replace(credential, is_over=True))
+            put(transaction, key_id, replace(credential, is_over=True))
 
 
 def _own_key_as_credential(enrollment: Enrollment, members: MemberDirectory) -> EnrollmentCredential:
@@ -127,6 +146,7 @@ def _own_key_as_credential(enrollment: Enrollment, members: MemberDirectory) -> 
     signers = () if state is None else (*state.policy.signers, *state.root.signers)
     if not any(signer.name == enrollment.name and key in signer.keys for signer in signers):
         raise QuorumsealError("enrollment.unauthorized")
+
     require(key.id not in members.blocked, "key.blocked", signer=enrollment.name)
     return EnrollmentCredential(name=enrollment.name, key=key)
 
@@ -143,15 +163,23 @@ def _check_free(enrollment: Enrollment, members: MemberDirectory) -> None:
 def _owners_of_keys(members: MemberDirectory, *, but: str | None) -> dict[str, tuple[str, str]]:
     """Map each key ID in use to its owner and purpose, ignoring the enrollment of the credential ``but``."""
     credentials = members.snapshot.credentials
-    owners = {name: ("", "invites") for name, credential in credentials.items() if credential.is_invitation}
+    owners = {
+        key_id: ("", "invites") for key_id, credential in credentials.items() if credential.is_invitation
+    }
+
     for enrollment in members.enrollments:
-        for key, purpose in ((enrollment.agent_key, "calls"), (enrollment.key, "signs")):
-            if key is not None and enrollment.voucher.id != but:
-                owners[key.id] = enrollment.name, purpose
-    if (state := members.state) is not None:
+        if enrollment.voucher.id == but:
+            continue
+        if enrollment.agent_key is not None:
+            owners[enrollment.agent_key.id] = enrollment.name, "calls"
+        if enrollment.key is not None:
+            owners[enrollment.key.id] = enrollment.name, "signs"
+
+    state = members.state
+    if state is not None:
         owners |= {key.id: ("", "serves") for key in state.policy.keys}
         owners |= {key.id: ("", "is revoked") for key in state.policy.revoked_keys}
-        owners |= {key.key.id: (key.name, "calls") for key in agent_keys_of(state.policy)}
+        owners |= {agent.key.id: (agent.name, "calls") for agent in agent_keys_of(state.policy)}
         for signer in (*state.root.signers, *state.policy.signers):
             owners |= {key.id: (signer.name, "signs") for key in signer.keys}
     return owners

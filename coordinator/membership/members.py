@@ -46,68 +46,83 @@ class MemberDirectory:
     def __init__(self, snapshot: MembershipSnapshot, state: LogState | None) -> None:
         self.snapshot = snapshot
         self.state = state
-        self.blocked = frozenset[str]() if state is None else state.blocked
-        self._administrators = {signer.name for signer in state.root.signers} if state else set()
+
+        self.blocked = frozenset[str]()
+        self._administrators = set[str]()
         self._keys = defaultdict[str, set[Key]](set)
         if state is not None:
+            self.blocked = state.blocked
+            self._administrators = {signer.name for signer in state.root.signers}
             for signer in (*state.root.signers, *state.policy.signers):
                 self._keys[signer.name].update(signer.keys)
             for agent in agent_keys_of(state.policy):
                 self._keys[agent.name].add(agent.key)
         self.listed = {name: frozenset(key.id for key in keys) for name, keys in self._keys.items()}
         """The IDs of the signing keys and agent keys that the policy lists for each name."""
-        credentials = snapshot.credentials.items()
-        self.active_credentials = {name: entry for name, entry in credentials if not self._has_ended(entry)}
-        self.enrollments = tuple(
-            found for credential in self.active_credentials.values() if (found := credential.enrollment)
-        )
+
+        self.active_credentials = {
+            key_id: credential
+            for key_id, credential in snapshot.credentials.items()
+            if not self._has_ended(credential)
+        }
+        enrollments = (credential.enrollment for credential in self.active_credentials.values())
+        self.enrollments = tuple(enrollment for enrollment in enrollments if enrollment)
 
     def matches(self, snapshot: MembershipSnapshot, state: LogState | None) -> bool:
         """Return whether the same directory would result from these arguments, so that it can be reused."""
+        if snapshot is not self.snapshot:
+            return False
         if state is None or self.state is None:
-            return snapshot is self.snapshot and state is self.state
-        is_same_policy = state.policy.digest == self.state.policy.digest
-        return snapshot is self.snapshot and is_same_policy and state.blocked == self.blocked
+            return state is self.state
+        return state.policy.digest == self.state.policy.digest and state.blocked == self.blocked
 
     @cached_property
     def callers(self) -> dict[bytes, Caller]:
         """Everyone who can authenticate to the API, keyed by raw public key. Every RPC needs this table."""
-        found = {}
-        witnesses = {witness.key for witness in self.state.policy.log.witnesses} if self.state else set()
-        agents = agent_keys_of(self.state.policy) if self.state else ()
-        root_agents = {agent.key for agent in agents if agent.name in self._administrators}
+        witnesses = set[Key]()
+        root_agents = set[Key]()
+        if self.state:
+            policy = self.state.policy
+            witnesses = {witness.key for witness in policy.log.witnesses}
+            root_agents = {agent.key for agent in agent_keys_of(policy) if agent.name in self._administrators}
+
+        callers = {}
         for name, listed, account, is_invitation, expires in self._api_keys():
             key = load_key(listed)
-            if key is not None and key.scheme is Scheme.ED25519:
-                found[key.raw] = Caller(
-                    name=name,
-                    key=key,
-                    account=account,
-                    is_invitation=is_invitation,
-                    is_blocked=listed.id in self.blocked,
-                    is_listed=account == listed.id,
-                    expires=expires,
-                    is_in_root=listed in root_agents,
-                    witness=listed.id if listed in witnesses and listed.id not in self.blocked else None,
-                )
-        return found
+            if key is None or key.scheme is not Scheme.ED25519:
+                continue
+
+            is_blocked = listed.id in self.blocked
+            is_witness = listed in witnesses and not is_blocked
+            callers[key.raw] = Caller(
+                name=name,
+                key=key,
+                account=account,
+                is_invitation=is_invitation,
+                is_blocked=is_blocked,
+                is_listed=account == listed.id,
+                expires=expires,
+                is_in_root=listed in root_agents,
+                witness=listed.id if is_witness else None,
+            )
+        return callers
 
     def pending(self, *, at: datetime) -> PendingPolicyChanges:
         """Return the pending proposals and enrollments, and the names that have an unused invitation."""
-        credentials = self.active_credentials.values()
-        unused = (credential for credential in credentials if not credential.envelope)
-        # The setup still waits for an initial signer whose invitation has expired.
-        invited = {
-            credential.name
-            for credential in unused
-            if credential.expires and (at < credential.expires or self.state is None)
-        }
-        stored = sorted(self.snapshot.proposals.values(), key=lambda proposal: proposal.at)
+        enrollments = []
+        invited = set()
+        for credential in self.active_credentials.values():
+            if credential.envelope is not None:
+                enrollments.append(credential.envelope)
+            elif credential.expires:
+                # The setup still waits for an initial signer whose invitation has expired.
+                if at < credential.expires or self.state is None:
+                    invited.add(credential.name)
+
+        oldest_first = sorted(self.snapshot.proposals.values(), key=lambda stored: stored.at)
         return PendingPolicyChanges(
-            proposals=tuple(proposal.proposal for proposal in stored),
-            enrollments=tuple(
-                credential.envelope for credential in credentials if credential.envelope is not None
-            ),
+            proposals=tuple(stored.proposal for stored in oldest_first),
+            enrollments=tuple(enrollments),
             invited=tuple(sorted(invited)),
         )
 
@@ -128,6 +143,7 @@ class MemberDirectory:
             # Passkey invitations are excluded, because a tampered approval page could steal their secret.
             if credential.is_invitation and credential.page is None:
                 yield credential.name, credential.key, _account_of(credential), True, None
+
         # An agent key that was enrolled with a signing key has no access until a policy lists it. Otherwise,
         # someone who stole the signing key could use it to keep access.
         for credential in self.active_credentials.values():
@@ -135,8 +151,10 @@ class MemberDirectory:
             if credential.is_invitation and enrollment is not None and enrollment.agent_key is not None:
                 expires = self.find_end_of_access(credential)
                 yield credential.name, enrollment.agent_key, _account_of(credential), False, expires
-        for agent in () if self.state is None else agent_keys_of(self.state.policy):
-            yield agent.name, agent.key, agent.key.id, False, None
+
+        if self.state is not None:
+            for agent in agent_keys_of(self.state.policy):
+                yield agent.name, agent.key, agent.key.id, False, None
 
     def _may_invite(self, name: str, key_id: str | None) -> bool:
         """Return whether this person is a policy administrator, and this key of theirs is still valid."""
@@ -146,28 +164,32 @@ class MemberDirectory:
         """Return whether a credential is withdrawn, is superseded by a policy, or uses an invalid key."""
         if credential.is_over or credential.is_withdrawn:
             return True
-        if credential.sponsor is not None and not self._may_invite(
-            credential.sponsor, credential.sponsor_key
-        ):
+        sponsor = credential.sponsor
+        if sponsor is not None and not self._may_invite(sponsor, credential.sponsor_key):
             return True
-        previous_keys = credential.previous_keys or frozenset()
-        has = self.listed.get(credential.name)
-        if has is None:
-            return credential.previous_keys is not None
+
+        current_ids = self.listed.get(credential.name)
+        if current_ids is None:
+            return credential.previous_keys is not None  # If the name had keys, a policy has removed it.
+
+        previous_ids = credential.previous_keys or frozenset()
+        enrolled = set(keys_of(credential.enrollment))
+        if current_ids - previous_ids:
+            return True  # A policy has given this name new keys in the meantime.
         # Whole keys are compared, because an enrollment may only add second keys to keys that are listed.
-        enrolled = {*keys_of(credential.enrollment)}
-        is_settled = not has <= previous_keys or (bool(enrolled) and enrolled <= self._keys[credential.name])
-        brought = {key.id for key in enrolled}
-        return is_settled or not {credential.key.id, *brought}.isdisjoint(
-            self.blocked | (previous_keys - has)
-        )
+        if enrolled and enrolled <= self._keys[credential.name]:
+            return True
+
+        used_ids = {key.id for key in (credential.key, *enrolled)}
+        removed_ids = previous_ids - current_ids
+        return not used_ids.isdisjoint(self.blocked | removed_ids)
 
 
 def _account_of(credential: EnrollmentCredential) -> str:
     """Everyone whom one key invites shares an account. Otherwise, a thief could fill up the whole API."""
-    return (
-        f"invited by {credential.sponsor_key}" if credential.sponsor else f"invitation of {credential.name}"
-    )
+    if credential.sponsor:
+        return f"invited by {credential.sponsor_key}"
+    return f"invitation of {credential.name}"
 
 
 def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:

@@ -68,6 +68,7 @@ def take_proposal(sent: Proposal, keys: LogKeys, account: str, batch: Batch) -> 
     name = digest_of(sent.policy_payload)
     if state is not None and name in state.policy.lineage:
         return  # The policy is already adopted, so this is a retry after a lost response.
+
     stored = members.snapshot.proposals.get(name)
     if stored is not None:
         # Only the policy's digest was matched, so take nothing but the signatures from the request.
@@ -83,17 +84,20 @@ def take_proposal(sent: Proposal, keys: LogKeys, account: str, batch: Batch) -> 
 
     if state is None:  # Only the coordinator can draft the first policy.
         raise QuorumsealError("proposal.stale")
+
     check_valid_successor(sent, state, transaction)  # This also bounds the cost of verifying signatures.
     sent = _with_valid_signatures(sent, state)
     require(at < sent.policy.expires, "proposal.stale", cause="expired", expired=sent.policy.expires)
     size = len(canonical_json(replace(sent, inherited=()).to_json()))
     require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
-    require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
+
+    if sent.policy.log.key != state.policy.log.key:
+        require(_holds_key(keys, sent), "proposal.log_key")
     if sent.policy.log.origin != state.policy.log.origin:  # A thief could copy a recovery without its marks.
         versions, blocks = read_marks(transaction, state)
-        require(
-            versions <= discarded_of(sent.policy) and blocks <= blocks_of(sent.policy), "proposal.incomplete"
-        )
+        require(versions <= discarded_of(sent.policy), "proposal.incomplete")
+        require(blocks <= blocks_of(sent.policy), "proposal.incomplete")
+
     _make_room(transaction, members, account, is_large=bool(sent.inherited))
     put(transaction, name, StoredProposal(proposal=sent, at=at, accounts=(account,)))
 
@@ -101,13 +105,19 @@ def take_proposal(sent: Proposal, keys: LogKeys, account: str, batch: Batch) -> 
 def _make_room(transaction: Transaction, members: MemberDirectory, account: str, *, is_large: bool) -> None:
     """Evict a caller's oldest proposals. A caller gets only one that inherits megabytes of outcomes."""
     proposals = members.snapshot.proposals
-    own = sorted((proposal.at, name) for name, proposal in proposals.items() if account in proposal.accounts)
-    large = (name for _, name in own if is_large and proposals[name].proposal.inherited)
-    for oldest in {*large, *(name for _, name in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :])}:
-        if others := tuple(sender for sender in proposals[oldest].accounts if sender != account):
-            put(transaction, oldest, replace(proposals[oldest], accounts=others))
+    sent = [name for name, stored in proposals.items() if account in stored.accounts]
+    newest_first = sorted(sent, key=lambda name: (proposals[name].at, name), reverse=True)
+
+    evicted = set(newest_first[MAX_PROPOSALS_PER_CALLER - 1 :])
+    if is_large:
+        evicted.update(name for name in sent if proposals[name].proposal.inherited)
+
+    for name in evicted:
+        other_senders = tuple(sender for sender in proposals[name].accounts if sender != account)
+        if other_senders:
+            put(transaction, name, replace(proposals[name], accounts=other_senders))
         else:
-            remove(transaction, StoredProposal, oldest)
+            remove(transaction, StoredProposal, name)
 
 
 def complete_proposals(members: MemberDirectory) -> list[Proposal]:
@@ -118,6 +128,7 @@ def complete_proposals(members: MemberDirectory) -> list[Proposal]:
         with suppress(QuorumsealError):
             if _has_enough_signatures(stored.proposal, state) and not awaited_signers(stored.proposal, state):
                 complete.append(stored.proposal)
+
     origin = None if state is None else state.policy.log.origin
     return sorted(complete, key=lambda proposal: proposal.policy.log.origin == origin)
 
@@ -147,9 +158,11 @@ def maintain_proposals(transaction: Transaction, members: MemberDirectory, *, at
     if members.state is None:
         _draft_first_policy(transaction, members, at=at)
         return
+
     for name, stored in members.snapshot.proposals.items():
         try:
-            require(not stored.accounts or at < stored.at + PROPOSAL_LIFETIME, "proposal.stale")
+            if stored.accounts:  # The lifetime does not apply to the operator's drafts.
+                require(at < stored.at + PROPOSAL_LIFETIME, "proposal.stale")
             _check_again(stored, members.state, transaction)
         except QuorumsealError as error:
             if not error.code.endswith(".unreadable"):  # An upgraded coordinator can still adopt it.
@@ -158,30 +171,34 @@ def maintain_proposals(transaction: Transaction, members: MemberDirectory, *, at
 
 def _check_again(stored: StoredProposal, state: LogState, transaction: Transaction) -> None:
     """Revalidate a stored proposal if it starts a new log, or if the policy has changed since it arrived."""
-    proposal = stored.proposal
     policy = stored.proposal.policy
-    if (policy.log.origin, policy.history) != (state.policy.log.origin, state.policy.lineage):
-        check_valid_successor(proposal, state, transaction)
+    if policy.log.origin != state.policy.log.origin or policy.history != state.policy.lineage:
+        check_valid_successor(stored.proposal, state, transaction)
 
 
 def _draft_first_policy(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
     bootstrap = members.snapshot.bootstrap
     if bootstrap is None:
         return
+
     absent = bootstrap.absent or frozenset()
     _, founders = read_initial_signers(bootstrap.policy_file, absent=absent)
     enrolled = {
         enrollment.name: enrollment for enrollment in members.enrollments if enrollment.key is not None
     }
     enrollments = [enrolled[name] for name in founders if name in enrolled]
+
+    # An earlier draft stays, with its signatures, until it expires or its inputs change.
     digests = [enrollment.digest for enrollment in enrollments]
     source = digest_of(canonical_json([bootstrap.to_json(), *digests]))
     for name, stored in members.snapshot.proposals.items():
         if stored.drafted_from == source and at < stored.at + PROPOSAL_LIFETIME:
             return
         remove(transaction, StoredProposal, name)
+
     if len(enrollments) < len(founders):
         return
+
     try:
         draft = draft_first_policy(
             bootstrap.policy_file,
@@ -259,11 +276,12 @@ class Membership:
         known = self._cached
         reading = self._reading
         announced = self._writer.head
-        snapshot = reading.snapshot
         head = reading.stored if announced is reading.announced else announced
         state = None if head is None else head.state
-        if known is None or not known.matches(snapshot, state):
-            self._cached = known = MemberDirectory(snapshot, state)
+
+        if known is None or not known.matches(reading.snapshot, state):
+            known = MemberDirectory(reading.snapshot, state)
+            self._cached = known
         return known
 
     def find_caller(self, bare_key: bytes) -> Caller | None:
@@ -277,13 +295,14 @@ class Membership:
     def refresh(self) -> None:
         """Reload the membership data from the database if it has changed."""
         with self._refreshing, self._writer.storage.reading() as transaction:
-            if find_version(transaction) != self._reading.snapshot.version:
-                announced = self._writer.head
-                is_behind = (0 if announced is None else announced.state.size) < transaction.size
-                stored = load_head(transaction) if is_behind else announced
-                self._reading = _DatabaseRead(
-                    snapshot=load_membership(transaction), stored=stored, announced=announced
-                )
+            if find_version(transaction) == self._reading.snapshot.version:
+                return
+
+            announced = self._writer.head
+            announced_size = 0 if announced is None else announced.state.size
+            stored = load_head(transaction) if announced_size < transaction.size else announced
+            snapshot = load_membership(transaction)
+            self._reading = _DatabaseRead(snapshot=snapshot, stored=stored, announced=announced)
 
     def adopt(self, batch: Batch) -> None:
         """Adopt a fully signed proposal, if there is one."""
@@ -297,6 +316,7 @@ class Membership:
         """Run maintenance when the membership data, policy, or blocked keys change, and once a minute."""
         self.refresh()
         members = self.directory
+
         moment = members, self._writer.clock.now().minute, self._writer.clock.is_confirmed
         if moment != self._last_maintained and self._writer.is_serving:
             with suppress(QuorumsealError):  # The writer already logs why it cannot write.

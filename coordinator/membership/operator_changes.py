@@ -39,10 +39,18 @@ def set_absent(transaction: Transaction, name: str, *, is_absent: bool) -> None:
     Raises:
         PolicyError: The organization could not work without this signer's keys.
     """
-    if (bootstrap := load_membership(transaction).bootstrap) is not None:
-        absent = (bootstrap.absent or frozenset()) - {name} | ({name} if is_absent else set())
-        read_initial_signers(bootstrap.policy_file, absent=absent)
-        put(transaction, "", replace(bootstrap, absent=absent or None))
+    bootstrap = load_membership(transaction).bootstrap
+    if bootstrap is None:
+        return
+
+    absent = bootstrap.absent or frozenset()
+    if is_absent:
+        absent |= {name}
+    else:
+        absent -= {name}
+
+    read_initial_signers(bootstrap.policy_file, absent=absent)  # This raises the PolicyError.
+    put(transaction, "", replace(bootstrap, absent=absent or None))
 
 
 def invite(transaction: Transaction, sent: Invitation, *, auditor: bool = False, at: datetime) -> None:
@@ -67,8 +75,8 @@ def invite(transaction: Transaction, sent: Invitation, *, auditor: bool = False,
 def withdraw(transaction: Transaction, name: str) -> bool:
     """Withdraw a name's invitations and pending enrollments, and return whether there were any."""
     credentials = load_membership(transaction).credentials.values()
-    own = (credential for credential in credentials if credential.name == name)
-    ending = [credential for credential in own if not (credential.is_over or credential.is_withdrawn)]
+    for_name = (credential for credential in credentials if credential.name == name)
+    ending = [credential for credential in for_name if not (credential.is_over or credential.is_withdrawn)]
     for credential in ending:
         put(transaction, credential.key.id, replace(credential, is_withdrawn=True))
     return bool(ending)
