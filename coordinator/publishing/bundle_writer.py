@@ -68,15 +68,17 @@ class PublishDirectory(Frozen, kw_only=False):
     def add(self, name: str, data: bytes) -> None:
         """Write a file. If a different file has this name, keep that file as ``replaced-HASH``."""
         with self._working(name) as directory:
-            found = _read(directory, name, len(data))
-            if found is not None and found != data:
-                backup_name = f"replaced-{sha256(found).hexdigest()[:16]}"
+            existing = _read(directory, name, len(data))
+            if existing == data:
+                return
+
+            if existing is not None:
+                backup_name = f"replaced-{sha256(existing).hexdigest()[:16]}"
                 with suppress(FileExistsError):
                     os.link(
                         name, backup_name, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False
                     )
-            if found != data:
-                _write(directory, name, data)
+            _write(directory, name, data)
 
     def replace(self, name: str, data: bytes) -> None:
         """Write a file, and overwrite any existing file that has this name."""
@@ -91,6 +93,7 @@ class PublishDirectory(Frozen, kw_only=False):
     def _working(self, name: str) -> Iterator[int]:
         if Path(name).name != name or name in ("", ".."):
             raise ValueError(f"{name!r} is not a plain file name")
+
         try:
             self.path.mkdir(parents=True, exist_ok=True)
             directory = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -125,13 +128,14 @@ def _write(directory: int, name: str, data: bytes) -> None:
 
 def _read(directory: int, name: str, max_bytes: int) -> bytes | None:
     try:
-        found = os.stat(name, dir_fd=directory, follow_symlinks=False)
+        metadata = os.stat(name, dir_fd=directory, follow_symlinks=False)
     except FileNotFoundError:
         return None
-    if not stat.S_ISREG(found.st_mode):
+    if not stat.S_ISREG(metadata.st_mode):
         return None
+
     with os.fdopen(os.open(name, _READ, dir_fd=directory), "rb") as stream:
-        return stream.read(min(found.st_size, max_bytes) + 1)
+        return stream.read(min(metadata.st_size, max_bytes) + 1)
 
 
 class BundleWriter:
@@ -162,7 +166,12 @@ class BundleWriter:
         """Return the current errors of the publish directories and of services, apart from waits."""
         failures = [error for error in self.service_store.errors.copy().values() if error.code != WAITING]
         of_services = failures[:MAX_REPORTED_SERVICE_ERRORS]
-        return [*filter(None, (sync.obstacle for sync in self._syncs)), *of_services]
+
+        of_directories = []
+        for sync in self._syncs:
+            if obstacle := sync.obstacle:
+                of_directories.append(obstacle)
+        return of_directories + of_services
 
     def publish_signatures(self, release: str, files: Mapping[str, bytes]) -> None:
         """Store a release's signature files, and write them next to its bundle in every directory.
@@ -191,6 +200,7 @@ class BundleWriter:
         head, status = self._statuses.find_status()
         if head is None or status is None:
             raise QuorumsealError("status.missing")
+
         name = ""
         bundle = b""
         raw_signatures = b""
@@ -200,24 +210,33 @@ class BundleWriter:
                 ceremony = load_ceremony(transaction, request)
                 name = bundle_name(ceremony)
                 bundle = write_bundle(ceremony, transaction)
-                is_valid = ceremony.request.action.releases and (
-                    validity_of(ceremony, head.state, transaction, at=self._writer.clock.now()).condition
-                    is Validity.GOOD
-                )
+                is_valid = False
+                if ceremony.request.action.releases:
+                    validity = validity_of(ceremony, head.state, transaction, at=self._writer.clock.now())
+                    is_valid = validity.condition is Validity.GOOD
+
             if is_valid and find_release_key(head.state.policy, ceremony.request.product):
                 # Check the delay first, so that the signatures of a completed export are included.
                 delay = self.service_store.find_signing_delay(ceremony)
                 raw_signatures = self.service_store.read_raw_signatures(ceremony)
-        end = time.monotonic() + MAX_SYNC_WAIT_SECONDS
-        places = (sync.find_place(head, name, bundle, until=end) for sync in self._syncs)
+
         return PublishedRelease(
             bundle_name=name,
             bundle=bundle,
             status=status,
-            places=tuple(filter(None, places)),
+            places=self._wait_for_places(head, name, bundle),
             raw_signatures=raw_signatures,
             signing_delay=delay,
         )
+
+    def _wait_for_places(self, head: LogHead, name: str, bundle: bytes) -> tuple[str, ...]:
+        """Wait briefly for the directories, and return the paths at which the file has been published."""
+        end = time.monotonic() + MAX_SYNC_WAIT_SECONDS
+        places = []
+        for sync in self._syncs:
+            if place := sync.find_place(head, name, bundle, until=end):
+                places.append(place)
+        return tuple(places)
 
 
 class DirectorySync:
@@ -258,10 +277,13 @@ class DirectorySync:
             self._moved.wait_for(
                 lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()
             )
+        if self._reached < head.state.size:
+            return None
+
         # A bucket is not read here, because a slow one would use up the threads that also serve vetoes.
         must_read = name and isinstance(self._directory, PublishDirectory)
         with suppress(UserFacingError):
-            if self._reached >= head.state.size and (not must_read or self._directory.has(name, bundle)):
+            if not must_read or self._directory.has(name, bundle):
                 return f"{self._directory.path}/{name or STATUS_NAME}"
         return None
 
@@ -278,6 +300,7 @@ class DirectorySync:
             return 1.0
         if self._writer.find_reason_not_to_sign():
             return 1.0
+
         began = time.thread_time()
         try:
             reached = self._publish()
@@ -285,11 +308,13 @@ class DirectorySync:
         except UserFacingError as error:
             reached = self._reached
             obstacle = error
+
         is_new = obstacle is not None and self.obstacle is None
         with self._moved:
             self._reached = reached
             self.obstacle = obstacle
             self._moved.notify_all()
+
         self.worker.rest(_REST_FACTOR * (time.thread_time() - began))
         if obstacle is not None and is_new:
             raise obstacle  # The worker logs the error, so raise it only the first time.
@@ -300,6 +325,7 @@ class DirectorySync:
         head, status = self._publish_status(None)
         if head is None:
             return 0
+
         position = self._read_bookmark(head.state.size)
         while position < head.state.size and not self.worker.is_stopping:
             end = min(head.state.size, position + _ENTRIES_PER_READ)
@@ -310,10 +336,12 @@ class DirectorySync:
                     (bundle_name(ceremony), write_bundle(ceremony, transaction)) for ceremony in ceremonies
                 ]
                 bookmark = _bookmark_at(transaction, end)
+
             for ceremony, (name, bundle) in zip(ceremonies, bundles, strict=True):
                 _, status = self._publish_status(status)  # A revocation must not wait for a long backlog.
                 self._directory.add(name, bundle)
                 self.sync_signature_files(ceremony.release)
+
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end
@@ -328,13 +356,14 @@ class DirectorySync:
 
     def _read_bookmark(self, size: int) -> int:
         """Return the bookmarked position, or 0 if the bookmark's entry hash does not match this log."""
-        found = self._directory.find(_BOOKMARK_NAME, 200) or b""
-        number = found.partition(b" ")[0]
+        bookmark = self._directory.find(_BOOKMARK_NAME, 200) or b""
+        number = bookmark.partition(b" ")[0]
         position = int(number) if number.isdigit() else 0
         if not 0 < position <= size:
             return 0
+
         with self._writer.storage.reading(size) as transaction:
-            return position if found == _bookmark_at(transaction, position) else 0
+            return position if bookmark == _bookmark_at(transaction, position) else 0
 
 
 def _bookmark_at(transaction: Transaction, position: int) -> bytes:

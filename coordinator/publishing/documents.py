@@ -54,9 +54,11 @@ class StatusSigner:
             head = self._writer.head
             if head is None:
                 return None, None
+
             # Signing a rolled-back log with a fresh date would hide any revocations that the log has lost.
             if error := self._writer.find_reason_not_to_sign():
                 raise error
+
             at = self._date_for(head)
             state = head.state
             inputs = state.policy.digest, state.witness_state.head, state.cosignatures.proving
@@ -64,28 +66,38 @@ class StatusSigner:
                 signed_inputs, signed_at, status = self._signed
                 if signed_inputs == inputs and abs(at - signed_at) < STATUS_REFRESH_INTERVAL:
                     return head, status
-            self._signed = inputs, at, self._sign(head, at)
-            return head, self._signed[2]
+
+            status = self._sign(head, at)
+            self._signed = inputs, at, status
+            return head, status
 
     def _date_for(self, head: LogHead) -> datetime:
         """Choose the status file's date. Verifiers reject future dates, so avoid an unconfirmed clock."""
         now = self._writer.clock.now()
+        if self._writer.clock.is_confirmed:
+            return now
+
         newest = head.state.witness_state.at
         shortest, longest = _PLAUSIBLE_SILENCE
-        return now if self._writer.clock.is_confirmed or shortest < now - newest <= longest else newest
+        return now if shortest < now - newest <= longest else newest
 
     def _sign(self, head: LogHead, at: datetime) -> bytes | None:
         with self._writer.storage.reading(head.state.size) as transaction:
             self._history.move_to(transaction, head.state.first)
-            found = make_status(head.state, self._history, partial(prove, transaction), at=at)
-            recent = len(list(recent_ceremonies(head.state, transaction, at=at)))
-        self.omission = _omission_error() if found and len(found[1].recent) < recent else None
-        if found is None:
+            contents = make_status(head.state, self._history, partial(prove, transaction), at=at)
+            recent_count = len(list(recent_ceremonies(head.state, transaction, at=at)))
+        if contents is None:
+            self.omission = None
             return None
-        signed, status = found
+
+        signed, status = contents
+        self.omission = _omission_error() if len(status.recent) < recent_count else None
+
         key = self._writer.keys.key_for(head.state.policy.log)
         payload = write_payload(status)
-        file = write_file(StatusFile(signed=signed, status=sign_payload(payload, key)))
+        envelope = sign_payload(payload, key)
+        file = write_file(StatusFile(signed=signed, status=envelope))
+
         # The size limits should prevent this failure. If one of their estimates is wrong, the last
         # readable status file must stay in place, because it still has the earlier revocations.
         try:
@@ -110,15 +122,17 @@ class _CommitCache:
 
     def __init__(self) -> None:
         self._commits: list[StoredEntry] = []
-        self._first = self._size = 0
+        self._first = 0
+        self._size = 0
 
     def move_to(self, transaction: Transaction, first: int) -> None:
         if first != self._first or transaction.size < self._size:
             self._commits = []
             self._first = first
             self._size = 0
-        found = transaction.find(index_keys.COMMITS, newest=transaction.size - self._size)
-        self._commits += (stored for stored in found if stored.position >= self._size)
+
+        newest = transaction.find(index_keys.COMMITS, newest=transaction.size - self._size)
+        self._commits += (stored for stored in newest if stored.position >= self._size)
         self._transaction = transaction
         self._size = transaction.size
 

@@ -28,15 +28,20 @@ class PublishBucket:
 
     def find(self, name: str, max_bytes: int) -> bytes | None:
         with _reporting_failures():
-            found = self._bucket.read(name, 0, max_bytes + 1)
-        return None if found is None else found[1]
+            stored = self._bucket.read(name, 0, max_bytes + 1)
+        if stored is None:
+            return None
+        _, data = stored
+        return data
 
     def add(self, name: str, data: bytes) -> None:
-        found = self.find(name, MAX_DOCUMENT_BYTES)
-        if found is not None and found != data:
-            self.replace(f"replaced-{sha256(found).hexdigest()[:16]}", found)
-        if found != data:
-            self.replace(name, data)
+        existing = self.find(name, MAX_DOCUMENT_BYTES)
+        if existing == data:
+            return
+
+        if existing is not None:
+            self.replace(f"replaced-{sha256(existing).hexdigest()[:16]}", existing)
+        self.replace(name, data)
 
     def replace(self, name: str, data: bytes) -> None:
         """Write a file and read it back, so that storage that drops or alters a revocation is reported."""
@@ -51,6 +56,7 @@ class PublishBucket:
         directory = f"{release}.{DIRECTORY}"
         # A name may come from a database that was tampered with, so check it to prevent path traversal.
         wanted = {f"{directory}/{check_artifact_name(name)}": data for name, data in files.items()}
+
         with _reporting_failures():
             for name in self._bucket.list(directory).keys() - wanted.keys():
                 self._bucket.delete(name)

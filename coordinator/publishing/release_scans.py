@@ -10,15 +10,15 @@ every release that cannot be ruled out, and checking a release needlessly has no
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import count
 from typing import Final
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import approved_request, release_name
 from quorumseal.replay.log_state import LogState
-from quorumseal.replay.log_store import LogHistory, find_backward
+from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.rules.bundle_builder import witnessed_since
 
@@ -46,20 +46,29 @@ def scans_since(position: int, state: LogState, history: LogHistory) -> Iterator
         yield Scan(label=index_keys.released(request.product, request.version))
         for file in request.artifacts:
             yield Scan(label=index_keys.released_file(request.product, file.digest.sha256))
+
     if state.size - position > MAX_BACKLOG_ITEMS:
         yield Scan()  # A subscriber that is new or far behind would otherwise load years of releases at once.
     else:
         for ceremony in witnessed_since(history, position):
             yield Scan(label=index_keys.released(ceremony.request.product, ceremony.request.version))
+
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
-        old = LoggedPolicy.of(before).policy
-        new = state.policy
-        # A revoked key's signatures still count up to its ``good_until`` (V4).
-        changed = {*old.revoked_keys} ^ {*new.revoked_keys}
-        heads = (history.find(index_keys.head(key.good_until), newest=1) for key in changed)
-        scans = [Scan(after=found[0].position if found else 0) for found in heads]
-        scans += [Scan(only_unlisted=True)] if old.log.origin != new.log.origin else []
-        yield from [Scan()] if old.release_keys != new.release_keys else scans
+        yield from _scans_for_policy_change(LoggedPolicy.of(before).policy, state.policy, history)
+
+
+def _scans_for_policy_change(old: Policy, new: Policy, history: LogHistory) -> list[Scan]:
+    scans = []
+    # A revoked key's signatures still count up to its ``good_until`` (V4).
+    for key in set(old.revoked_keys) ^ set(new.revoked_keys):
+        cutoffs = history.find(index_keys.head(key.good_until), newest=1)
+        scans.append(Scan(after=cutoffs[0].position if cutoffs else 0))
+
+    if old.log.origin != new.log.origin:
+        scans.append(Scan(only_unlisted=True))
+    if old.release_keys != new.release_keys:
+        return [Scan()]
+    return scans
 
 
 def read_page(
@@ -74,22 +83,42 @@ def read_page(
         history: The entries of the log.
         is_busy: Whether the subscriber has enough work, in which case only ``new`` is read.
     """
-    # Scans of all products go last, shortest first. Scans of everything keep their order of arrival, because
-    # the oldest releases would never be reached if each new scan could overtake the running one.
-    scans = [*dict.fromkeys([*(scan for scan in new if scan != Scan()), *old, *new])]
-    scans.sort(key=lambda scan: (scan.label == index_keys.COMMITS, -scan.after))
-    if len(scans) > MAX_BACKLOG_ITEMS:
-        scans[MAX_BACKLOG_ITEMS:] = [Scan()]
+    scans = _merge_scans(new, old)
     releases = dict[int, str]()
-    visits = count()
-    while scans and (not is_busy or scans[0] in new):
+    visits = 0
+    while scans:
+        if is_busy and scans[0] not in new:
+            break
+
         scan = scans.pop(0)
         for commit in find_backward(history, scan.label, after=scan.after, before=scan.before):
-            if len(releases) == MAX_PAGE_RELEASES or next(visits) == MAX_BACKLOG_ITEMS:
-                return [*releases.values()], (replace(scan, before=commit.position + 1), *scans)
-            is_skipped = scan.only_unlisted and (
-                commit.position > state.first or commit.entry.digest in state.inherited.places
-            )
-            if not is_skipped and commit.position not in releases:
+            if len(releases) == MAX_PAGE_RELEASES or visits == MAX_BACKLOG_ITEMS:
+                rest_of_scan = replace(scan, before=commit.position + 1)
+                return list(releases.values()), (rest_of_scan, *scans)
+
+            visits += 1
+            if scan.only_unlisted and _is_current_outcome(commit, state):
+                continue
+            if commit.position not in releases:
                 releases[commit.position] = release_name(approved_request(history, commit))
-    return [*releases.values()], tuple(scans)
+
+    return list(releases.values()), tuple(scans)
+
+
+def _merge_scans(new: Sequence[Scan], old: Sequence[Scan]) -> list[Scan]:
+    """Return the distinct scans, most urgent first. One scan of everything replaces any excess."""
+    # Scans of all products go last, shortest first. Scans of everything keep their order of arrival, because
+    # the oldest releases would never be reached if each new scan could overtake the running one.
+    everything = Scan()
+    urgent = [scan for scan in new if scan != everything]
+    scans = list(dict.fromkeys([*urgent, *old, *new]))
+    scans.sort(key=lambda scan: (scan.label == index_keys.COMMITS, -scan.after))
+
+    if len(scans) > MAX_BACKLOG_ITEMS:
+        scans[MAX_BACKLOG_ITEMS:] = [everything]
+    return scans
+
+
+def _is_current_outcome(commit: StoredEntry, state: LogState) -> bool:
+    """Return whether the current log contains this commit, or has inherited it."""
+    return commit.position > state.first or commit.entry.digest in state.inherited.places

@@ -44,6 +44,7 @@ class ServiceStore:
             return None
         if export and export.awaited:
             return HoldersAwaitedError(export.awaited).reason
+
         error = self.errors.get((DIRECTORY, ceremony.release)) or self.errors.get((DIRECTORY, ""))
         return error.reason if error else ""
 
