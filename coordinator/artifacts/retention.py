@@ -29,24 +29,29 @@ _MAX_BASELINE_CANDIDATES: Final = 10
 
 def hashes_of(request: Request) -> list[bytes]:
     """Return the hashes of the files that a request asks to release. Container images are never stored."""
-    files = (artifact for artifact in request.artifacts if request.action.releases and artifact.uri is None)
-    return [artifact.digest.sha256 for artifact in files]
+    if not request.action.releases:
+        return []
+    return [artifact.digest.sha256 for artifact in request.artifacts if artifact.uri is None]
 
 
 def find_unapproved(state: LogState, history: LogHistory, *, at: datetime) -> dict[str, list[bytes]]:
     """Map each requester to the files of their unfinished work. ``ExpiredFiles`` has those that expired."""
     unfinished = list_interrupted_work(state, history, at=at)
     interrupted = (work for work in unfinished if work.ending is not EndReason.EXPIRED)
-    found = defaultdict[str, list[bytes]](list)
+
+    by_requester = defaultdict[str, list[bytes]](list)
     for ceremony in (*interrupted, *state.open_ceremonies.values()):
-        found[ceremony.request.signer] += hashes_of(ceremony.request)
-    return found
+        by_requester[ceremony.request.signer] += hashes_of(ceremony.request)
+    return by_requester
 
 
 def shipped_hashes(policies: Iterable[Policy]) -> set[bytes]:
     """Return the hashes of the ``shipped.txt`` files that these policies name."""
-    digests = (found.shipped for found in map(settings_of, policies) if isinstance(found, PolicySettings))
-    return {bytes.fromhex(digest.removeprefix("sha256:")) for digest in digests if digest}
+    hashes = set()
+    for settings in map(settings_of, policies):
+        if isinstance(settings, PolicySettings) and settings.shipped:
+            hashes.add(bytes.fromhex(settings.shipped.removeprefix("sha256:")))
+    return hashes
 
 
 def find_shipped_lists(storage: Storage, state: LogState) -> set[bytes]:
@@ -58,7 +63,9 @@ def find_shipped_lists(storage: Storage, state: LogState) -> set[bytes]:
     with storage.reading() as transaction:
         newer = load_head(transaction) if transaction.size > state.size else None
         proposed = [stored.proposal.policy for stored in load_membership(transaction).proposals.values()]
-    return shipped_hashes([(newer.state if newer else state).policy, *proposed])
+
+    active = newer.state.policy if newer else state.policy
+    return shipped_hashes([active, *proposed])
 
 
 class ExpiredFiles:
@@ -72,11 +79,14 @@ class ExpiredFiles:
         """Return the requester and the hash of each file that can still be kept, newest first."""
         oldest = state.witness_state.at - KEEP_EXPIRED_FILES
         aborts = find_backward(history, index_keys.EXPIRIES, after=self._position - 1)
-        for abort in reversed([*takewhile(lambda found: found.entry.at > oldest, aborts)]):
+        recent_aborts = list(takewhile(lambda abort: abort.entry.at > oldest, aborts))
+        for abort in reversed(recent_aborts):
             request = load_ceremony(history, abort.entry.ceremony or "").request
-            files = ((request.signer, digest) for digest in hashes_of(request) if digest in stored)
-            self._aborts |= dict.fromkeys(files, abort)
+            for digest in hashes_of(request):
+                if digest in stored:
+                    self._aborts[request.signer, digest] = abort
         self._position = state.size
+
         self._aborts = {file: abort for file, abort in self._aborts.items() if abort.entry.at > oldest}
         return sorted(self._aborts, key=lambda file: -self._aborts[file].position)
 
@@ -88,23 +98,32 @@ class ApprovedFiles:
         self._keep = keep
         self._position = 0
         self._approved_at: dict[bytes, datetime] = {}
-        self._baselines: tuple[object, set[bytes]] = (None, set())
+        self._baselines: set[bytes] = set()
+        self._baselines_version: object = None
 
     def find(self, state: LogState, history: LogHistory, *, at: datetime) -> set[bytes]:
         """Return the hashes of the approved files that must be kept at this time."""
         oldest = at - self._keep
         commits = find_backward(history, index_keys.COMMITS, after=self._position - 1)
+        recent_commits = list(takewhile(lambda commit: commit.entry.at > oldest, commits))
+
         # Entries are in chronological order. If releases share a file, the newest approval must win.
-        for commit in reversed([*takewhile(lambda stored: stored.entry.at > oldest, commits)]):
-            self._approved_at |= dict.fromkeys(hashes_of(approved_request(history, commit)), commit.entry.at)
+        for commit in reversed(recent_commits):
+            for digest in hashes_of(approved_request(history, commit)):
+                self._approved_at[digest] = commit.entry.at
         self._position = state.size
         self._approved_at = {digest: time for digest, time in self._approved_at.items() if time > oldest}
+
         version = (state.witness_state.head, state.policy.digest, at.date())
-        if self._baselines[0] != version:
+        if self._baselines_version != version:
             products = {product for rule in state.policy.rules for product in rule.products}
-            found = (_find_baselines(product, state, history, at) for product in products)
-            self._baselines = version, set[bytes]().union(*found)
-        return self._approved_at.keys() | self._baselines[1]
+            baselines = set[bytes]()
+            for product in products:
+                baselines.update(_find_baselines(product, state, history, at))
+            self._baselines = baselines
+            self._baselines_version = version
+
+        return self._approved_at.keys() | self._baselines
 
 
 def _find_baselines(product: str, state: LogState, history: LogHistory, at: datetime) -> Iterator[bytes]:

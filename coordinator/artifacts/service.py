@@ -77,7 +77,9 @@ class ArtifactSettings(Frozen):
 
     def open_store(self) -> ArtifactStore:
         """Return the store for complete files."""
-        return BucketStore(Bucket(self.bucket)) if self.bucket else DirectoryStore(self.directory / "sha256")
+        if self.bucket:
+            return BucketStore(Bucket(self.bucket))
+        return DirectoryStore(self.directory / "sha256")
 
 
 class ArtifactService:
@@ -90,6 +92,7 @@ class ArtifactService:
         self._partials = settings.directory / "partial"
         self._approved_files = ApprovedFiles(timedelta(days=settings.keep_days))
         self._expired_files = ExpiredFiles()
+
         self._lock = threading.Lock()
         """Protects the results of the last sweep, which are the next five attributes."""
         self._swept: object = None
@@ -98,9 +101,11 @@ class ArtifactService:
         self._unapproved: dict[str, list[bytes]] = {}
         self._expendable: list[bytes] = []
         """The files that only expired requests list, newest first."""
+
         self._uploader_locks = defaultdict[str, threading.Lock](threading.Lock)
         self._last_chunk_at: dict[str, datetime] = {}
-        self.sweeper, self.prober = Worker("artifact cleanup", self.sweep), Worker("bucket probe", self.probe)
+        self.sweeper = Worker("artifact cleanup", self.sweep)
+        self.prober = Worker("bucket probe", self.probe)
         self.warnings: dict[str, UserFacingError] = {}
         """The failures of the latest probe and the latest upload. A nearly full bucket fails only uploads."""
 
@@ -129,6 +134,7 @@ class ArtifactService:
         proposal is not enough, because one administrator could name an unreleased artifact in it.
         """
         require(caller.is_listed or digest in shipped_hashes([state.policy]), "storage.not_allowed")
+
         with _reporting_failures():
             chunk = self._store.read(digest, offset, CHUNK_BYTES)
         if chunk is None:
@@ -146,9 +152,9 @@ class ArtifactService:
         request = ceremony.request
         uploader = _identify_uploader(caller, ceremony)
         require(digest in hashes_of(request), "storage.refused", cause="unlisted")
-        require(
-            offset + len(chunk.data) <= chunk.size <= MAX_FILE_BYTES, "storage.no_room", cause="file_size"
-        )
+        chunk_end = offset + len(chunk.data)
+        require(chunk_end <= chunk.size <= MAX_FILE_BYTES, "storage.no_room", cause="file_size")
+
         partial = self._partials / uploader / f"{request.digest.removeprefix('sha256:')}.{digest.hex()}"
         self._last_chunk_at[request.digest] = self._writer.clock.now()
         return self._append(partial, digest, offset, chunk, ceremony)
@@ -158,10 +164,10 @@ class ArtifactService:
     ) -> int:
         """Like ``write``, but for an administrator's upload of a ``shipped.txt``, which no request names."""
         require(caller.is_in_root, "storage.not_allowed")
-        require(
-            digest in find_shipped_lists(self._writer.storage, state), "storage.refused", cause="unlisted"
-        )
+        shipped_lists = find_shipped_lists(self._writer.storage, state)
+        require(digest in shipped_lists, "storage.refused", cause="unlisted")
         require(offset + len(chunk.data) <= chunk.size <= MAX_SHIPPED_BYTES, "limit.size")
+
         partial = self._partials / caller.name / f"shipped.{digest.hex()}"
         self._swept = None  # Delete the lists of evicted proposals first, so that they cannot pile up.
         return self._append(partial, digest, offset, chunk, None)
@@ -174,20 +180,25 @@ class ArtifactService:
             self.sweep()
             if digest in self._sizes and self._is_intact(digest):
                 return chunk.size
+
             received = partial.stat().st_size if partial.exists() else 0
             if received > chunk.size:
                 partial.unlink()
                 return 0
+
             for directory in (self._settings.directory, self._partials, partial.parent):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+
             rest = chunk.size - received
             if ceremony is not None:
                 self._check_quotas(ceremony, digest, partial, chunk.size, rest)
             with self._lock:
                 self._delete_expendable(rest)
             require(self._has_room(rest), "storage.no_room", cause="disk")
+
             with partial.open("ab") as file:
-                received += file.write(chunk.data if offset == received else b"")
+                if offset == received:
+                    received += file.write(chunk.data)
             if received == chunk.size:
                 self._complete(partial, digest, chunk.size)
             return received
@@ -212,44 +223,67 @@ class ArtifactService:
             now = self._writer.clock.now()
             if head is None or not self._writer.is_serving:
                 return _SWEEP_SECONDS
+
             state = head.state
             version = (*state.open_ceremonies, state.witness_state.head, state.policy.digest, f"{now:%F %R}")
             if version == self._swept:
                 return _SWEEP_SECONDS
+
             sizes = self._store.list()
             # The log's time is used, so that a wrong system clock cannot delete approved files.
             with self._writer.storage.reading(state.size) as history:
                 self._approved = self._approved_files.find(state, history, at=state.witness_state.at)
                 self._unapproved = find_unapproved(state, history, at=state.witness_state.at)
                 expired = self._expired_files.find(state, history, sizes)
-            lists = find_shipped_lists(self._writer.storage, state)
-            needed = self._approved.union(
-                (digest for digest in lists if sizes.get(digest, 0) <= MAX_SHIPPED_BYTES),
-                *(self._within_quota(files, sizes) for files in self._unapproved.values()),
-            )
+            needed = self._find_needed(state, sizes)
             spared = self._spare_expired(expired, sizes) - needed
-            for digest in sizes.keys() - needed - spared if may_delete else ():
-                self._store.delete(digest)
-                del sizes[digest]
-            names = {f".{digest.hex()}" for digest in needed}
-            oldest = (now - MAX_PARTIAL_AGE).timestamp()
-            for partial in self._partials.glob("*/*") if may_delete else ():
-                with suppress(FileNotFoundError):  # Its upload has just been completed.
-                    if partial.suffix not in names or partial.stat().st_mtime < oldest:
-                        partial.unlink()
+
+            if may_delete:
+                for digest in sizes.keys() - needed - spared:
+                    self._store.delete(digest)
+                    del sizes[digest]
+                self._delete_stale_partials(needed, at=now)
+
             for request in self._last_chunk_at.keys() - state.open_ceremonies.keys():
                 del self._last_chunk_at[request]
+
             self._sizes = sizes
-            self._swept = version if may_delete else None
-            self._expendable = [digest for _, digest in expired if digest in spared and may_delete]
-            self._delete_expendable(0)
+            if may_delete:
+                self._swept = version
+                self._expendable = [digest for _, digest in expired if digest in spared]
+                self._delete_expendable(0)
+            else:
+                self._swept = None
+                self._expendable = []
         return _SWEEP_SECONDS
+
+    def _find_needed(self, state: LogState, sizes: dict[bytes, int]) -> set[bytes]:
+        """Return the approved files, and the shipped lists and unapproved files that fit their limits."""
+        needed = set(self._approved)
+        for digest in find_shipped_lists(self._writer.storage, state):
+            if sizes.get(digest, 0) <= MAX_SHIPPED_BYTES:
+                needed.add(digest)
+        for files in self._unapproved.values():
+            needed.update(self._within_quota(files, sizes))
+        return needed
+
+    def _delete_stale_partials(self, needed: set[bytes], *, at: datetime) -> None:
+        """Delete the partial uploads that were abandoned, or whose files are no longer needed."""
+        needed_suffixes = {f".{digest.hex()}" for digest in needed}
+        oldest = (at - MAX_PARTIAL_AGE).timestamp()
+        for partial in self._partials.glob("*/*"):
+            with suppress(FileNotFoundError):  # Its upload has just been completed.
+                if partial.suffix not in needed_suffixes or partial.stat().st_mtime < oldest:
+                    partial.unlink()
 
     def _spare_expired(self, expired: Iterable[tuple[str, bytes]], sizes: dict[bytes, int]) -> set[bytes]:
         """Return the expired files that fit in what their requesters' other files leave of the quota."""
         by_requester: dict[str, list[bytes]] = {}
         for requester, digest in expired:
-            by_requester.setdefault(requester, [*self._unapproved.get(requester, ())]).append(digest)
+            if requester not in by_requester:
+                by_requester[requester] = list(self._unapproved.get(requester, ()))
+            by_requester[requester].append(digest)
+
         return {digest for files in by_requester.values() for digest in self._within_quota(files, sizes)}
 
     def _delete_expendable(self, size: int) -> None:
@@ -257,8 +291,12 @@ class ArtifactService:
 
         The caller must hold the lock. Files in a bucket are kept, because they do not use the disk.
         """
-        while not self._settings.bucket and self._expendable and not self._has_room(size):
-            self._store.delete(digest := self._expendable.pop())
+        if self._settings.bucket:
+            return
+
+        while self._expendable and not self._has_room(size):
+            digest = self._expendable.pop()
+            self._store.delete(digest)
             self._sizes.pop(digest, None)
 
     def _has_room(self, size: int) -> bool:
@@ -271,22 +309,26 @@ class ArtifactService:
         """
         room = self._settings.max_unapproved_mib * MIB
         for digest in dict.fromkeys(digests):
-            room -= 0 if digest in self._approved else sizes.get(digest, 0)
+            if digest not in self._approved:
+                room -= sizes.get(digest, 0)
             if room >= 0:
                 yield digest
 
     def _check_quotas(
         self, ceremony: CeremonyState, digest: bytes, partial: Path, size: int, rest: int
     ) -> None:
-        settings = self._settings
-        request = ceremony.request
+        uploader = partial.parent.name
         with self._lock:
-            require(not ceremony.is_committed or digest in self._approved, "storage.refused", cause="expired")
-            in_release = size + self._total(hashes_of(request))
-            unapproved = self._total({*self._unapproved.get(partial.parent.name, ())} - self._approved)
-            unapproved += rest + sum(path.stat().st_size for path in partial.parent.iterdir())
-        require(in_release <= settings.max_release_mib * MIB, "storage.no_room", cause="release_size")
-        require(unapproved <= settings.max_unapproved_mib * MIB, "storage.no_room", cause="quota")
+            if ceremony.is_committed:
+                require(digest in self._approved, "storage.refused", cause="expired")
+            in_release = size + self._total(hashes_of(ceremony.request))
+
+            unapproved_files = set(self._unapproved.get(uploader, ())) - self._approved
+            in_partials = sum(path.stat().st_size for path in partial.parent.iterdir())
+            unapproved = self._total(unapproved_files) + in_partials + rest
+
+        require(in_release <= self._settings.max_release_mib * MIB, "storage.no_room", cause="release_size")
+        require(unapproved <= self._settings.max_unapproved_mib * MIB, "storage.no_room", cause="quota")
 
     def _total(self, digests: Iterable[bytes]) -> int:
         return sum(self._sizes.get(digest, 0) for digest in set(digests))
@@ -296,6 +338,7 @@ class ArtifactService:
             if hashlib.file_digest(file, "sha256").digest() != digest:
                 partial.unlink()
                 raise QuorumsealError("storage.wrong_upload")
+
         with self._recording("upload"):
             self._store.put(digest, partial)
         with self._lock:
@@ -305,11 +348,15 @@ class ArtifactService:
         """Return whether the stored copy of a file has the right hash, and delete the copy if it does not."""
         hashed = hashlib.sha256()
         offset = 0
-        while (chunk := self._store.read(digest, offset, CHUNK_BYTES)) and chunk.data:
+        while chunk := self._store.read(digest, offset, CHUNK_BYTES):
+            if not chunk.data:
+                break
             hashed.update(chunk.data)
             offset += len(chunk.data)
+
         if chunk is not None and hashed.digest() == digest:
             return True
+
         with self._lock:
             self._store.delete(digest)
             self._sizes.pop(digest, None)

@@ -71,15 +71,18 @@ class BucketStore:
         path.unlink(missing_ok=True)
 
     def read(self, digest: bytes, offset: int, length: int) -> ArtifactChunk | None:
-        found = self._bucket.read(f"sha256/{digest.hex()}", offset, length)
-        return None if found is None else ArtifactChunk(size=found[0], data=found[1])
+        stored = self._bucket.read(f"sha256/{digest.hex()}", offset, length)
+        if stored is None:
+            return None
+        size, data = stored
+        return ArtifactChunk(size=size, data=data)
 
     def delete(self, digest: bytes) -> None:
         self._bucket.delete(f"sha256/{digest.hex()}")
 
     def list(self) -> dict[bytes, int]:
-        return {
-            bytes.fromhex(match[1]): size
-            for name, size in self._bucket.list("sha256").items()
-            if (match := re.fullmatch("sha256/([0-9a-f]{64})", name))
-        }
+        sizes = {}
+        for name, size in self._bucket.list("sha256").items():
+            if match := re.fullmatch("sha256/([0-9a-f]{64})", name):
+                sizes[bytes.fromhex(match[1])] = size
+        return sizes
