@@ -209,7 +209,7 @@ def test_a_secret_appears_in_neither_repr_nor_json(class_path: str, name: str) -
 
 
 def subclasses_of(cls: type[Frozen]) -> set[type[Frozen]]:
-    return {found for child in cls.__subclasses__() for found in (child, *subclasses_of(child))}
+    return {subclass for child in cls.__subclasses__() for subclass in (child, *subclasses_of(child))}
 
 
 @pytest.mark.slow

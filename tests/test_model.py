@@ -31,7 +31,10 @@ DEFAULTS: Final = {
 VETO = "STOP=2"
 REVOCATION = "STOP=5"
 POLICY = "STOP=7"
-HOST, USER, HOLDER = "ACTOR=1", "ACTOR=2", "ACTOR=3"  # The default actor is a publisher.
+# The default actor is a publisher.
+HOST = "ACTOR=1"
+USER = "ACTOR=2"
+HOLDER = "ACTOR=3"
 WHILE_OPEN: Final = "VERSION=0"
 """Logs the veto only while the first request is open, which keeps the largest searches within minutes."""
 FIND_RELEASE = "GOAL=1"

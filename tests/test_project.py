@@ -177,13 +177,17 @@ def test_each_limitation_gives_advice() -> None:
 @pytest.mark.slow
 def test_no_file_imports_from_a_test_module() -> None:
     """Helpers that several files need belong in ``tests/harness``, or in a module next to the tests."""
-    imports = [
-        f"{path.relative_to(ROOT)}:{node.lineno}"
-        for path in files_ending(".py")
-        if re.search(r"(?<!def )\btest_", source := path.read_text())  # Parsing every file would be slow.
-        for node in ast.walk(ast.parse(source))
-        if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
-    ]
+    imports = []
+    for path in files_ending(".py"):
+        source = path.read_text()
+        if not re.search(r"(?<!def )\btest_", source):
+            continue  # Parsing every file would be slow.
+        imports += [
+            f"{path.relative_to(ROOT)}:{node.lineno}"
+            for node in ast.walk(ast.parse(source))
+            if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
+        ]
+
     assert imports == []
 
 

@@ -185,7 +185,7 @@ def test_each_kind_of_coordinator_rule_violation_is_reported_with_its_code(
     attack(org := auditable_org())
     answer = check(org)
     assert answer.exit == 3
-    assert bool(re.match(r"✗ acme's log shows \d rule violation", answer.out)) is True
+    assert re.match(r"✗ acme's log shows \d rule violation", answer.out)
     assert words in answer.text
     assert [row["code"] for row in ask(org, "violations")] == codes.split()
 

@@ -233,8 +233,13 @@ def test_comparing_with_an_older_export_passes_and_a_newer_one_makes_the_audit_i
     export_for_audit(released("1.0"), "earlier")
     export_for_audit(released("1.0", "2.0", "3.0"), "later")
     org = released("1.0", "2.0")
-    answers = [check(org, f"--against {name}") for name in ("earlier", "later")]
-    assert [(result.exit, "✓ Nothing in" in result.text) for result in answers] == [(0, True), (7, False)]
+    earlier = check(org, "--against earlier")
+    assert earlier.exit == 0
+    assert "✓ Nothing in" in earlier.text
+
+    later = check(org, "--against later")
+    assert later.exit == 7
+    assert "✓ Nothing in" not in later.text
 
 
 def test_a_bundle_from_a_conflicting_log_fails_the_audit_and_one_from_the_same_log_passes() -> None:

@@ -442,7 +442,9 @@ def test_a_departure_warns_of_an_interrupted_request_and_show_says_what_to_do(te
     team.org.submit_request("rita")
     team.org.change()
     assert "widget 1.0 needs a new request" in team.run("alice", "team remove rita", "", exit_code=None).text
-    team.org.change(signers=tuple(own for own in team.org.state.policy.signers if own.name != "rita"))
+    team.org.change(
+        signers=tuple(member for member in team.org.state.policy.signers if member.name != "rita")
+    )
     assert "quorumseal request widget@1.0 FILE" in team.run("bob", "show widget@1.0", exit_code=None).text
 
 

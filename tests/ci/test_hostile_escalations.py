@@ -219,7 +219,7 @@ def test_the_screen_shows_the_earliest_end_of_a_veto_window(team: EmergencyOrg) 
     for name in "alice", "bob":
         team.org.submit(approval(name, old, team.org.now, ALL))
     record = team.org.record()
-    assert [own.veto_deadline for own in record.open_requests] == [due] == [record.verdict.until]
+    assert [request.veto_deadline for request in record.open_requests] == [due] == [record.verdict.until]
 
 
 @pytest.mark.parametrize("has_request", [True, False])

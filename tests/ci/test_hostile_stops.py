@@ -278,8 +278,8 @@ def test_a_hold_that_is_nearly_over_neither_replaces_nor_confirms_a_new_one(
     team: EmergencyOrg, duration: timedelta
 ) -> None:
     rules = (
-        replace(own, duration=duration) if own.action == "hold" else own
-        for own in team.org.state.policy.rules
+        replace(rule, duration=duration) if rule.action == "hold" else rule
+        for rule in team.org.state.policy.rules
     )
     team.org.change(rules=tuple(rules))
     release(team)

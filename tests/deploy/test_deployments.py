@@ -75,6 +75,7 @@ def test_the_container_includes_all_packages_requires_hashes_and_does_not_run_as
     copied = {name for line in re.findall(r"(?m)^COPY ([^-].*) \S+$", CONTAINERFILE) for name in line.split()}
     allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".dockerignore").read_text())
     assert {"quorumseal", "coordinator", "signer_agent", "auditor"} <= copied
-    assert all((ROOT / source).exists() and source.partition("/")[0] in allowed for source in copied)
+    assert all((ROOT / source).exists() for source in copied)
+    assert all(source.partition("/")[0] in allowed for source in copied)
     assert "--require-hashes" in CONTAINERFILE
     assert "\nUSER 10001:" in CONTAINERFILE

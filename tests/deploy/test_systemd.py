@@ -31,13 +31,13 @@ LATER_VERSION: Final = "1.0.99"
 def block(page: str, text: str) -> str:
     """Return the page's first code block that contains the text."""
     blocks = re.findall(r"(?ms)^ *```\w+\n(.*?)^ *```", (DOCS / page).read_text())
-    return str(next(found for found in blocks if text in found)).replace("releases.acme.example", HOST)
+    return str(next(block for block in blocks if text in block)).replace("releases.acme.example", HOST)
 
 
 def command(page: str, beginning: str) -> str:
     """Return the page's first command that starts with these words."""
     commands = (example.command for example in read_examples((DOCS / page).read_text()))
-    return next(found for found in commands if found.startswith(beginning))
+    return next(command for command in commands if command.startswith(beginning))
 
 
 def find(pattern: str, output: str) -> str:

@@ -64,7 +64,8 @@ def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[V
     for seed in seeds:
         mutant = make_mutant(seed)
         try:
-            python, go = judge_in_python(mutant.case), judge_in_go(mutant.case)
+            python = judge_in_python(mutant.case)
+            go = judge_in_go(mutant.case)
         except Exception as defect:
             defect.add_note(f"make_mutant({seed}) repeats it")
             raise

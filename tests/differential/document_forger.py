@@ -85,7 +85,8 @@ class Forger:
             case "root":
                 self._adopt_root()
             case "retired-root":
-                self._roots, self._root = self._roots[:1], self._first_root
+                self._roots = self._roots[:1]
+                self._root = self._first_root
                 self._adopt_policy()
             case "policy":
                 self._adopt_policy()
@@ -156,7 +157,8 @@ class Forger:
         expires = format_timestamp(self._now + 20 * DAY)
         policy = self._meddle("policy", {**self._with_odd_keys(self._draft), **links, "expires": expires})
         envelope, digest = self._sign("policy", policy, _GOVERNORS)
-        self._lineage, self._signed = [*self._lineage, digest], {"roots": self._roots, "policy": envelope}
+        self._lineage = [*self._lineage, digest]
+        self._signed = {"roots": self._roots, "policy": envelope}
 
     def _revoke_key(self, good_until: str) -> None:
         """Replace the key of an approver or of a witness."""

@@ -91,7 +91,7 @@ def codes_in_source() -> set[str]:
     constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"$', "\n".join(texts)))
     page = (PROJECT / "quorumseal/pages/phone/findings.js").read_text()
     codes = set(re.findall(r"makeFinding\('([a-z-]+)'", page))
-    for expression in (found for text in texts for found in code_expressions(ast.parse(text))):
+    for expression in (node for text in texts for node in code_expressions(ast.parse(text))):
         source = ast.unparse(expression)
         if isinstance(expression, ast.Constant):
             codes.add(str(expression.value))

@@ -76,7 +76,10 @@ def main() -> int:
         name = target.removeprefix("go-")
         directory = PROJECT / "build/fuzz" / target
         (directory / "inputs").mkdir(parents=True, exist_ok=True)
-        seconds = (600 if name in LONGEST else 60) if asked.deep else asked.seconds
+        seconds = asked.seconds
+        if asked.deep:
+            seconds = 600 if name in LONGEST else 60
+
         try:
             said = (fuzz if name == target else fuzz_go)(name, seconds, directory) if seconds else ""
             said += minimise(name, directory) if asked.keep and name == target else ""

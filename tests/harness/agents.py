@@ -102,7 +102,13 @@ class FakeTransport:
         state = self.org.state
         logs = [*self.finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]
         origins = [log[0] for log in logs]
-        number = origins.index(origin) if origin in origins else len(logs) - 1 if origin else self.oldest_log
+        if origin in origins:
+            number = origins.index(origin)
+        elif origin:
+            number = len(logs) - 1
+        else:
+            number = self.oldest_log
+
         if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
             number = number + 1
             start = 0

@@ -107,7 +107,8 @@ class Probe:
             self.observe(event, value=value, task=self._task.SerializeToString().hex())
         self._task = task = send(request)
         if task.id:
-            self.observe(f"receive round {2 if task.commitments else 1}", task=task.SerializeToString().hex())
+            round_number = 2 if task.commitments else 1
+            self.observe(f"receive round {round_number}", task=task.SerializeToString().hex())
         return task
 
     def collect(self, task: wire.SigningTask, agents: int, replies: dict[str, wire.SigningReply]) -> None:

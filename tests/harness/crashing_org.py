@@ -109,12 +109,16 @@ class CrashingOrg(ThresholdOrg):
             command = self.team.spawn(name, line)
         result = self._wait_for_kill(server or command)
         if server:
-            self._serve() if victim == COORDINATOR else self.start(name)
+            if victim == COORDINATOR:
+                self._serve()
+            else:
+                self.start(name)
             self.landings[f"{victim}: while a holder writes a file"] += 1
             return self.team.finish(command)
         written = [record["event"] for record in self.records if record["pid"] == command.pid][-2]
         is_inside = {*self.team.computer(name).rglob("*.draft")} - drafts
-        self.landings[f"command: {'inside' if is_inside else 'next to'} {written}"] += 1
+        landing = "inside" if is_inside else "next to"
+        self.landings[f"command: {landing} {written}"] += 1
         return result
 
     @contextmanager
@@ -129,7 +133,8 @@ class CrashingOrg(ThresholdOrg):
         self._wait_for_kill(self._coordinator if victim == COORDINATOR else self.agents.pop(name))
         last = self.last_event_on(OPERATOR if victim == COORDINATOR else name)
         is_inside = victim == COORDINATOR and {*self.published("").glob("*.draft")} - drafts
-        self.landings[f"{victim}: {'inside write signatures' if is_inside else WINDOW_AFTER[last]}"] += 1
+        landing = "inside write signatures" if is_inside else WINDOW_AFTER[last]
+        self.landings[f"{victim}: {landing}"] += 1
         if victim == COORDINATOR:
             self._serve()
 

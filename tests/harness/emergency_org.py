@@ -74,12 +74,11 @@ class EmergencyOrg(CliOrg):
 
     def summary(self) -> list[str]:
         """Describe each request for widget 1.0 by its action, the signers of its decisions, and its end."""
-        return [
-            " ".join(
-                [own.request.action, *(made.decision.signer for made in own.decisions), own.ending or "open"]
-            )
-            for own in self.ceremony_states()
-        ]
+        summaries = []
+        for ceremony in self.ceremony_states():
+            deciders = [signed.decision.signer for signed in ceremony.decisions]
+            summaries.append(" ".join([ceremony.request.action, *deciders, ceremony.ending or "open"]))
+        return summaries
 
 
 @pytest.fixture
@@ -119,5 +118,7 @@ def team(
         }
         with open_agent_factory(tmp_path, **policy | changes) as agent_factory:
             org = EmergencyOrg(agent_factory, tmp_path / "work", monkeypatch, capsys)
-            org.issuer, org.org.signs_findings, org.link.attachments = issuer, True, org.org.attachments
+            org.issuer = issuer
+            org.org.signs_findings = True
+            org.link.attachments = org.org.attachments
             yield org

@@ -15,7 +15,8 @@ def _sleep(seconds: float) -> None:
 
 def _stat(path: Path, **options: Any) -> os.stat_result:
     """Replace ``Path.stat``, because the kernel's real clock would make a new file look weeks old."""
-    found, offset_file = os.stat(path, **options), os.environ.get("FAKETIME_TIMESTAMP_FILE")  # noqa: PTH116
+    found = os.stat(path, **options)  # noqa: PTH116
+    offset_file = os.environ.get("FAKETIME_TIMESTAMP_FILE")
     if offset_file is None or found.st_mtime < os.stat(offset_file).st_mtime:  # noqa: PTH116
         return found
     pickled: Any = found.__reduce__()  # This is the only way to get all fields for a modified copy.
@@ -25,4 +26,5 @@ def _stat(path: Path, **options: Any) -> os.stat_result:
 
 
 if __name__ == "sitecustomize":
-    time.sleep, Path.stat = _sleep, _stat  # type: ignore[assignment, method-assign]
+    time.sleep = _sleep  # type: ignore[assignment]
+    Path.stat = _stat  # type: ignore[assignment, method-assign]

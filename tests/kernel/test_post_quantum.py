@@ -77,7 +77,7 @@ def test_the_kernel_gives_the_result_that_the_specification_requires(description
 
 def test_a_classical_witness_still_determines_when_a_post_quantum_release_was_witnessed() -> None:
     release = verify_scene(SCENES["The hybrid witness comes second and just in time"][0])
-    assert release.is_post_quantum is True
+    assert release.is_post_quantum
     assert release.witnessed_at == START
 
 

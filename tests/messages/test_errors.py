@@ -19,28 +19,29 @@ PACKAGE = Path(quorumseal.__file__).parent
 UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
 
 
-@pytest.mark.slow
-def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() -> None:
-    kernel = (
-        PACKAGE / "kernel" / f"{name}.py"
-        for name in ("witness_checks", "approval_checks", "ceremony", "tally", "root_chain")
-    )
-    nodes = (
-        node
-        for file in (
-            *kernel,
-            *(file for name in ("statements", "replay", "rules") for file in (PACKAGE / name).glob("*.py")),
-        )
-        for node in ast.walk(ast.parse(file.read_bytes()))
-    )
-    calls = [
+def find_calls_that_raise() -> list[ast.Call]:
+    """Return the calls in the rules and the witness's checks that can raise an error with a code."""
+    kernel_modules = ("witness_checks", "approval_checks", "ceremony", "tally", "root_chain")
+    files = [PACKAGE / "kernel" / f"{name}.py" for name in kernel_modules]
+    for package in ("statements", "replay", "rules"):
+        files.extend((PACKAGE / package).glob("*.py"))
+
+    nodes = (node for file in files for node in ast.walk(ast.parse(file.read_bytes())))
+    return [
         node
         for node in nodes
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("require", "QuorumsealError")
     ]
+
+
+@pytest.mark.slow
+def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() -> None:
+    calls = find_calls_that_raise()
+
     codes = {str(code.value) for call in calls if isinstance(code := call.args[-1], ast.Constant)}
     assert len(codes) > 80
     assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
+
     causes = {
         f"{ast.literal_eval(call.args[-1])} {ast.literal_eval(fact.value)}"
         for call in calls

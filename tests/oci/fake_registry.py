@@ -57,10 +57,12 @@ class FakeRegistry:
         url = urlsplit(target)
         authorization = headers.get("Authorization", "")
         self.heard.append((f"{method} {target}", authorization))
+
         if lie := self.lies.get(f"{method} {url.path}"):
             return lie
         if self.wants not in ("", authorization):
             return Reply(401, headers={"WWW-Authenticate": self.challenge})
+
         place = _PLACE.fullmatch(url.path)
         if place is None:
             return Reply(200 if url.path == "/v2/" else 404)
@@ -74,25 +76,34 @@ class FakeRegistry:
             case "POST", "blobs":
                 return Reply(202, headers={"Location": f"/v2/{name}/blobs/uploads/1?state=a%2Fb"})
             case "PUT", "manifests":
-                document = FetchedManifest(data=body, media_type=headers.get("Content-Type", ""))
-                self.manifests[name, wanted] = self.manifests[name, document.digest] = document
-                refers = self.lists_referrers and "subject" in json.loads(body)
-                return Reply(201, headers={"OCI-Subject": "yes"} if refers else {})
+                return self._put_manifest(name, wanted, headers.get("Content-Type", ""), body)
             case "PUT", "blobs":
                 self.blobs[parse_qs(url.query)["digest"][0]] = body
                 return Reply(201)
             case "DELETE", "manifests":
-                if not self.deletes:
-                    return Reply(405)
-                kept = {at: manifest for at, manifest in self.manifests.items() if manifest.digest != wanted}
-                gone = len(kept) < len(self.manifests)
-                self.manifests = kept
-                return Reply(202 if gone else 404)
+                return self._delete_manifest(wanted)
             case "GET", "referrers" if self.lists_referrers:
                 kinds = parse_qs(url.query).get("artifactType", [])
                 listed = self._referrers(name, wanted, kinds)
                 return Reply(body=json.dumps({"manifests": listed}).encode(), headers={"Content-Type": INDEX})
         return Reply(404)
+
+    def _put_manifest(self, name: str, reference: str, media_type: str, body: bytes) -> Reply:
+        document = FetchedManifest(data=body, media_type=media_type)
+        self.manifests[name, reference] = document
+        self.manifests[name, document.digest] = document
+
+        refers = self.lists_referrers and "subject" in json.loads(body)
+        return Reply(201, headers={"OCI-Subject": "yes"} if refers else {})
+
+    def _delete_manifest(self, digest: str) -> Reply:
+        if not self.deletes:
+            return Reply(405)
+
+        kept = {at: manifest for at, manifest in self.manifests.items() if manifest.digest != digest}
+        gone = len(kept) < len(self.manifests)
+        self.manifests = kept
+        return Reply(202 if gone else 404)
 
     def _referrers(self, name: str, digest: str, kinds: Sequence[str]) -> list[dict[str, object]]:
         found = {

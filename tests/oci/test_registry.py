@@ -185,7 +185,8 @@ def test_a_bearer_token_is_requested_with_both_pull_and_push_scope(registry: Fak
 
 
 def test_an_identity_token_is_exchanged_by_post_and_never_appears_in_a_url(registry: FakeRegistry) -> None:
-    registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
+    registry.wants = "Bearer t0ken"
+    registry.challenge = f'Bearer realm="http://{registry.host}/token"'
     registry.lies["POST /token"] = Reply(body=b'{"access_token": "t0ken"}')
     _logged_in(registry, RegistryCredentials(token="identity")).fetch_manifest("1.0")
     assert registry.heard[1] == ("POST /token", "")
@@ -196,7 +197,8 @@ def test_an_identity_token_is_exchanged_by_post_and_never_appears_in_a_url(regis
     [Reply(403), Reply(body=b"{}"), Reply(body=b'{"token": 1}'), Reply(body=b'{"token": "a\\nb: c"}')],
 )
 def test_a_malformed_token_is_refused(registry: FakeRegistry, answer: Reply) -> None:
-    registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
+    registry.wants = "Bearer t0ken"
+    registry.challenge = f'Bearer realm="http://{registry.host}/token"'
     registry.lies["GET /token"] = answer
     with refuses("image.login"):
         _logged_in(registry).fetch_manifest("1.0")

@@ -77,27 +77,42 @@ def change_at_random(org: InMemoryOrg, random: Random) -> Iterator[None]:
         yield
 
 
-def assert_lookups_match_a_scan(org: InMemoryOrg) -> None:
-    """Compare every indexed lookup with the answer from a plain scan that shares no code with it."""
+def scan_listed_keys(org: InMemoryOrg) -> list[tuple[str, Key]]:
+    """Return every key that the log has listed, with its owner's name, oldest first."""
     listed: list[tuple[str, Key]] = []
+    for logged in all_policies(org.store):
+        for member in (*logged.root.signers, *logged.policy.signers):
+            listed += [(member.name, member_key) for member_key in member.keys]
+        listed += [(agent.name, agent.key) for agent in agent_keys_of(logged.policy)]
+    return listed
+
+
+def scan_root_only_key_ids(org: InMemoryOrg) -> set[str]:
     in_roots = set[str]()
     in_policies = set[str]()
     for logged in all_policies(org.store):
-        listed += [(member.name, own) for member in logged.root.signers for own in member.keys]
-        listed += [(member.name, own) for member in logged.policy.signers for own in member.keys]
-        listed += [(agent.name, agent.key) for agent in agent_keys_of(logged.policy)]
-        in_roots |= {own.id for own in logged.root.keys}
-        in_policies |= {own.id for own in logged.policy.keys}
-    owners = {own.id: (name, own) for name, own in listed}
+        in_roots |= {root_key.id for root_key in logged.root.keys}
+        in_policies |= {policy_key.id for policy_key in logged.policy.keys}
+    return in_roots - in_policies
+
+
+def assert_lookups_match_a_scan(org: InMemoryOrg) -> None:
+    """Compare every indexed lookup with the answer from a plain scan that shares no code with it."""
+    listed = scan_listed_keys(org)
+    owners = {listed_key.id: (name, listed_key) for name, listed_key in listed}
     assert find_owners(org.store, {*owners, key("stranger").id}) == owners
+
+    root_only = scan_root_only_key_ids(org)
     for name in NAMES:
         assert find_keys_of(org.store, name) == {
-            key_id: own
-            for key_id, (owner, own) in owners.items()
-            if owner == name and key_id not in in_roots - in_policies
+            key_id: listed_key
+            for key_id, (owner, listed_key) in owners.items()
+            if owner == name and key_id not in root_only
         }
-    newest = {own.id: own.mldsa44 for _, own in listed if own.mldsa44}
-    used = {own.mldsa44 for _, own in listed if own.mldsa44}
+
+    hybrid_keys = [listed_key for _, listed_key in listed if listed_key.mldsa44]
+    newest = {hybrid.id: hybrid.mldsa44 for hybrid in hybrid_keys}
+    used = {hybrid.mldsa44 for hybrid in hybrid_keys}
     context = PolicyContext(state=org.state, history=org.store, stored_before=lambda _: 0)
     for pooled in POOL:
         assert find_owners(org.store, {pooled.id}).get(pooled.id) == owners.get(pooled.id)

@@ -195,7 +195,7 @@ def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> 
     newer = replace(POLICY, notes={**(POLICY.notes or {}), "future_setting": True})
     (change,) = compare_policies(ROOT, POLICY, ROOT, newer)
     assert change.about == "settings"
-    assert change.weakens is True
+    assert change.weakens
     assert compare_policies(ROOT, newer, ROOT, newer) == ()
     assert {"Settings", "Deadline"} & dict(describe_policy(ROOT, newer)).keys() == {"Settings"}
 
@@ -208,7 +208,7 @@ def test_a_new_passkey_is_shown_with_the_page_that_registered_it() -> None:
 
     [change] = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=tuple(signers)))
 
-    assert change.weakens is True
+    assert change.weakens
     assert change.kind == "passkey_added"
     assert change_text(change).startswith("Add a passkey for bob, registered at https://")
 

@@ -113,4 +113,5 @@ def test_a_proposal_warns_if_a_product_with_a_threshold_key_needs_a_phone(keys: 
     signers = (*engineers, signer(keys, "security"))
     policy = replace(POLICY, signers=signers, **with_threshold_keys(widget="alice bob"))
     texts = notice_texts(find_release_key_warnings(POLICY, policy))
-    assert [text.startswith("No regular release of widget can be") for text in texts] == [True] * is_warned
+    assert len(texts) == (1 if is_warned else 0)
+    assert all(text.startswith("No regular release of widget can be") for text in texts)

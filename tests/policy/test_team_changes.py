@@ -226,7 +226,9 @@ def test_removing_the_only_ci_account_is_a_warning_unless_the_successor_gets_one
     assert any(text.startswith("No one can start the CI job for widget") for text in warnings)
     config = set_accounts(set_accounts(config, "dan", {"github.com": "8"}), "dan", {"github.com": "9"})
     assert [(account.name, account.number) for account in config.settings.accounts or ()] == [("dan", "9")]
-    assert "job_without_account" not in [found.kind for found in reviewed(org, drafted(org, config)).warnings]
+    assert "job_without_account" not in [
+        warning.kind for warning in reviewed(org, drafted(org, config)).warnings
+    ]
 
 
 @pytest.mark.parametrize(

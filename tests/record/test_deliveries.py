@@ -15,12 +15,13 @@ def test_a_record_lists_deliveries_to_registries_only_after_the_release_is_appro
     org.cosign_checkpoint()
     report(org, request, "started delivered")
     assert [
-        (found.target, found.location, found.publisher, found.state) for found in org.record().deliveries
+        (delivery.target, delivery.location, delivery.publisher, delivery.state)
+        for delivery in org.record().deliveries
     ] == [
         ("index", "pypi:widget", "pub", "delivered"),
         ("site", None, "deployer", "pending"),
     ]
-    assert [found.target for found in org.record().deliveries_in(DeliveryState.PENDING)] == ["site"]
+    assert [delivery.target for delivery in org.record().deliveries_in(DeliveryState.PENDING)] == ["site"]
     assert org.record().next_steps == ()
 
 

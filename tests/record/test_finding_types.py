@@ -64,7 +64,9 @@ def test_findings_over_the_limit_are_summarized_with_their_highest_severity(
 
 def test_the_largest_findings_can_be_read() -> None:
     text = "\x01" * 200
-    largest = [replace(found, message=text, details=(text,) * 16) for found in many(40, Severity.CRITICAL)]
+    largest = [
+        replace(finding, message=text, details=(text,) * 16) for finding in many(40, Severity.CRITICAL)
+    ]
     assert len(read_findings(write_findings(largest))) == 40
 
 

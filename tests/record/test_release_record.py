@@ -151,7 +151,7 @@ def test_a_record_infers_a_timeout_from_the_clock_but_never_a_break_glass_approv
     assert org.record("2.0").verdict.state == "waiting"
     org.now += 3 * DAY
     assert org.record().verdict.state == "expired"
-    assert org.record().awaits("alice") is False
+    assert not org.record().awaits("alice")
 
 
 def test_ended_by_names_only_the_signers_whose_rejections_ended_the_request() -> None:
@@ -181,7 +181,8 @@ def test_a_request_record_lists_its_requester_files_evidence_and_approvals_by_ro
     assert main.machine_signer == "ci"
     assert main.reason == "Faster"
     assert main.missing == 1
-    [alice], awaited = main.roles[0].approvals, main.roles[1].pending_approvers
+    [alice] = main.roles[0].approvals
+    awaited = main.roles[1].pending_approvers
     assert alice.signer == "alice"
     assert alice.accepted_warnings == ("script",)
     assert alice.comment == "Our helper"
@@ -398,7 +399,7 @@ def test_a_ratification_is_due_when_the_break_glass_release_expires_but_stays_op
     org.wait(2 * DAY)
     after = org.record()
     assert after.verdict.ratify_by is None
-    assert after.requests[-1].is_open is True
+    assert after.requests[-1].is_open
     assert after.requests[-1].deadline > after.as_of
 
 

@@ -84,27 +84,36 @@ def is_delivered(organization: RecoveryScenario, version: str, target: str) -> b
     return (organization.machines.directory(target) / artifact_name(version)).exists()
 
 
+def _versions_allowed_at(organization: RecoveryScenario, target: str) -> list[str]:
+    model = organization.model
+    approved = [release for release in model.releases if target in release.targets]
+    versions = [release.version for release in approved if release.expectation is not Expectation.REVOKED]
+
+    approved_versions = {release.version for release in approved}
+    for version, targets in model.delivered_emergencies.items():
+        if target in targets and version not in approved_versions:
+            versions.append(version)
+
+    # Whoever approved a contested version saw the target, even if the recovery has discarded that.
+    if model.contested_version not in [None, *(release.version for release in model.releases)]:
+        versions.append(str(model.contested_version))
+    return versions
+
+
 def check_targets(organization: RecoveryScenario) -> None:
     """Run the publisher, and compare every target with the model."""
     model = organization.model
     output = organization.run_publisher()
     for target in model.targets:
-        approved = [release for release in model.releases if target in release.targets]
-        versions = [release.version for release in approved if release.expectation is not Expectation.REVOKED]
-        versions += [
-            version
-            for version, targets in model.delivered_emergencies.items()
-            if target in targets and version not in [release.version for release in approved]
-        ]
-        # Whoever approved a contested version saw the target, even if the recovery has discarded that.
-        if model.contested_version not in [None, *(release.version for release in model.releases)]:
-            versions.append(str(model.contested_version))
+        versions = _versions_allowed_at(organization, target)
         files = {file.name for file in organization.machines.directory(target).iterdir()}
         unexpected = sorted(files - {*map(artifact_name, versions)})
         Invariant.DELIVERIES_FOLLOW_APPROVALS.check(not unexpected, f"{target} has {unexpected}: {output}")
 
     for commit in model.commits[model.checked_commits :]:
-        for target in commit.targets if commit.is_release else ():
+        if not commit.is_release:
+            continue
+        for target in commit.targets:
             Invariant.PROCEDURES_SUCCEED.check(
                 is_delivered(organization, commit.version, target),
                 f"Version {commit.version} has not reached {target}: {output}",

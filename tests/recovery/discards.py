@@ -15,15 +15,37 @@ _PROMISE: Final = Invariant.NOTHING_IS_DISCARDED_SILENTLY
 
 def recover_from_split_view(organization: RecoveryScenario, view: SplitView) -> None:
     model = organization.model
-    machines = organization.machines
     agents = [*model.members, *model.machine_signers]
     uninformed = [agent for agent in agents if agent not in view.informed]
+
     # An agent never discards a policy, so the administrators have no choice in that case.
     keeps_stop = view.stop is Stop.REMOVAL or organization.story.chance(0.5)
-    organization.tell(
-        f"The operator starts a new log from the history {'with' if keeps_stop else 'without'} the stop.",
-        f"recovery that {'keeps' if keeps_stop else 'discards'} a stop",
-    )
+    lines = _start_new_log(organization, view, uninformed, keeps_stop=keeps_stop)
+
+    root_quorum = organization.choose_root_quorum()
+    for agent in dict.fromkeys((*root_quorum, *agents)):
+        loses_entries = (agent in uninformed) == keeps_stop
+        _follow(organization, agent, lines[agent.name], loses_entries, must_sign=agent in root_quorum)
+    check_new_log_adopted(organization, root_quorum[-1])
+
+    _check_outcome_of_stop(organization, view, keeps_stop=keeps_stop)
+
+
+def _start_new_log(
+    organization: RecoveryScenario, view: SplitView, uninformed: list[Member], *, keeps_stop: bool
+) -> dict[str, str]:
+    """Have the operator restore one of the two histories, and return each agent's line for ``join``."""
+    if keeps_stop:
+        organization.tell(
+            "The operator starts a new log from the history with the stop.", "recovery that keeps a stop"
+        )
+    else:
+        organization.tell(
+            "The operator starts a new log from the history without the stop.",
+            "recovery that discards a stop",
+        )
+
+    machines = organization.machines
     with_stop = collect_copies(organization, view.informed[:1]).split()
     without_stop = [HOSTILE_BACKUP, *collect_copies(organization, uninformed[-1:]).split()]
     files = [*with_stop, *without_stop, f"../{CONSUMER}/status.json"]
@@ -36,16 +58,14 @@ def recover_from_split_view(organization: RecoveryScenario, view: SplitView) -> 
         answer.code_and_cause == "log.fork" and not machines.coordinator_directory.exists(),
         f"The sources conflict, but `restore` says: {answer.text}",
     )
+
     options = " ".join(f"--discard {file}" for file in (without_stop if keeps_stop else with_stop))
-    lines = organization.run(OPERATOR, f"{command} {options}").json["invitations"]
+    lines: dict[str, str] = organization.run(OPERATOR, f"{command} {options}").json["invitations"]
     machines.start_coordinator()
+    return lines
 
-    root_quorum = organization.choose_root_quorum()
-    for agent in dict.fromkeys((*root_quorum, *agents)):
-        loses_entries = (agent in uninformed) == keeps_stop
-        _follow(organization, agent, lines[agent.name], loses_entries, must_sign=agent in root_quorum)
-    check_new_log_adopted(organization, root_quorum[-1])
 
+def _check_outcome_of_stop(organization: RecoveryScenario, view: SplitView, *, keeps_stop: bool) -> None:
     # The signer's agent resends a discarded veto, unless the restored log has a bundle for the version.
     organization.run(view.informed[0], "list")
     is_resent = view.stop.is_veto and not keeps_stop and not view.is_witnessed
@@ -57,6 +77,7 @@ def recover_from_split_view(organization: RecoveryScenario, view: SplitView) -> 
         organization.tell(f"The discarded veto is resent {timing}.", f"veto that is resent {timing}")
     confirm_all_stops(organization, has_late_veto=is_late)
 
+    model = organization.model
     model.checked_commits = len(model.commits)
     if not keeps_stop:
         _check_signer_is_told(organization, view.informed[0], is_effective=is_effective)

@@ -231,11 +231,13 @@ class _Escalation:
             organization.run_publisher()
         known = model.delivered_emergencies.get(self._version, ())
         others = (target for target in model.targets if target not in known)
-        return tuple(own for own in others if deliveries.is_delivered(organization, self._version, own))
+        return tuple(
+            target for target in others if deliveries.is_delivered(organization, self._version, target)
+        )
 
     def _find_request(self, action: str) -> str:
         record = self._organization.attempt(self._colleague, f"show {self._release} --json").json["record"]
-        return str([own["digest"] for own in record["requests"] if own["action"] == action][-1])
+        return str([request["digest"] for request in record["requests"] if request["action"] == action][-1])
 
     def _fetch(self, member: Member) -> CommandResult:
         return self._organization.attempt(member, f"fetch {self._release} --to ../{CONSUMER}")

@@ -157,9 +157,10 @@ def steal_laptop(organization: RecoveryScenario) -> None:
     laptop = f"thief{next(organization.numbers)}"
     is_backdated = story.chance(0.4)
     _, requester, approver = organization.choose_quorum(including=[victim])
+    backdating = ", with a backdated approval, commit, and cosignature" if is_backdated else ""
     organization.tell(
         f"A thief copies the laptop of {victim.name}, and approves a release with {requester.name} and"
-        f" {approver.name}{', with a backdated approval, commit, and cosignature' if is_backdated else ''}.",
+        f" {approver.name}{backdating}.",
         "backdated theft" if is_backdated else "theft",
     )
     version = organization.request(requester)

@@ -82,7 +82,10 @@ class HostileCoordinator:
     def collect_statements(self) -> list[Envelope]:
         """Return the requests and approvals of the version that have reached their quorum on this branch."""
         entries = (
-            stored.entry for found in self.ceremonies() if found.is_committed for stored in found.chain
+            stored.entry
+            for ceremony in self.ceremonies()
+            if ceremony.is_committed
+            for stored in ceremony.chain
         )
         return [read_body(entry, Envelope) for entry in entries if entry.type is EntryType.STATEMENT]
 

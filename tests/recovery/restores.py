@@ -26,12 +26,12 @@ def members_who_can_be_away(organization: RecoveryScenario) -> list[Member]:
     """Return the members whose absence neither stops releases nor delays a recovery."""
     model = organization.model
     victim = model.theft.victim if model.theft else None
-    return [
-        member
-        for member in model.available
-        if len(model.available_in(member.role)) > 1
-        and not (victim and (member is victim or (victim.is_in_root and member.is_in_root)))
-    ]
+    replaceable = [member for member in model.available if len(model.available_in(member.role)) > 1]
+    if victim is None:
+        return replaceable
+    if victim.is_in_root:
+        return [member for member in replaceable if not member.is_in_root]
+    return [member for member in replaceable if member is not victim]
 
 
 def return_from_vacation(organization: RecoveryScenario) -> None:
@@ -46,7 +46,8 @@ def return_from_vacation(organization: RecoveryScenario) -> None:
     )
     # The member agrees to a loss only if the model expects one. Otherwise, join --yes refuses any loss.
     if model.has_missed_restore:
-        line = f"join {member.join_line or ''} {'' if model.has_discarded_absent_entries else '--yes'}"
+        option = "" if model.has_discarded_absent_entries else "--yes"
+        line = f"join {member.join_line or ''} {option}"
         joined = organization.run(member, line, types_yes=True, promised_by=promise)
         promise.check(
             ("The recovery discards" in joined.text) == model.has_discarded_absent_entries,

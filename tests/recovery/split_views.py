@@ -131,7 +131,7 @@ class _Attack:
         # In both lists, the member with the veto comes last.
         roles = sorted(ROLES, key=lambda role: role == "security")
         self._administrators, self._approvers = (
-            [next(one for one in group if one.role == role) for role in roles]
+            [next(member for member in group if member.role == role) for role in roles]
             for group in (model.available_root, model.dispensable)
         )
         self._threshold = 1

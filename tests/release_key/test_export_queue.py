@@ -41,7 +41,8 @@ class ExporterHarness:
         self.use_key("release")
 
     def use_key(self, label: str) -> None:
-        self.key, proposal = label, self.org.propose(release_keys=listing(label))
+        proposal = self.org.propose(release_keys=listing(label))
+        self.key = label
         self.org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
         self.org.witness()
 

@@ -41,7 +41,9 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
         (tmp_path / name).write_bytes(data)
     printed = verify_commands("acme", keeper.key.public).get(tool)
-    assert printed is None or (printed in MANUAL and COMPARE_FILES in MANUAL)
+    if printed is not None:
+        assert printed in MANUAL
+        assert COMPARE_FILES in MANUAL
     line = f"{printed} && {COMPARE_FILES}" if printed else line_of(tool)
 
     pin(f"mallory/{label}", tmp_path)
@@ -83,4 +85,6 @@ def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: P
         (tmp_path / "policy.json").write_text(json.dumps({"default": [demand]}))
         return accepts("skopeo --policy policy.json copy dir:. dir:copy", tmp_path)
 
-    assert [copies(label, "1.0"), copies(label, "2.0"), copies(f"x/{label}", "1.0")] == [True, False, False]
+    assert copies(label, "1.0")
+    assert not copies(label, "2.0")
+    assert not copies(f"x/{label}", "1.0")

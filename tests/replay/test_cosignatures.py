@@ -45,7 +45,7 @@ def test_a_release_is_published_once_a_threshold_of_witnesses_has_cosigned_at_an
     assert make_status(org.state, org.store, org.prove, at=org.now) is None
     second = org.release("2.0", witness="bob")
     assert verdict(org, first) == OK
-    assert org.ceremony_state_of(second).is_witnessed is False
+    assert not org.ceremony_state_of(second).is_witnessed
     assert awaited(org) == ["alice", "carol"]
     org.cosign_checkpoint("carol")
     assert verdict(org, second) == OK
@@ -58,9 +58,10 @@ def test_a_late_cosignature_covers_only_the_commits_in_its_checkpoint() -> None:
     first = org.release(witness="")
     note = org.cosignature("alice")
     second = org.release("2.0", witness="")
-    assert [cosigns(org, note), cosigns(org, note)] == [OK, "needless"]
+    assert cosigns(org, note) == OK
+    assert cosigns(org, note) == "needless"
     assert verdict(org, first) == OK
-    assert org.ceremony_state_of(second).is_witnessed is False
+    assert not org.ceremony_state_of(second).is_witnessed
     assert len(open_status(org.status_file(), org.trust).commits) == 1
 
 

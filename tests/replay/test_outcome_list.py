@@ -71,7 +71,7 @@ def test_loading_a_state_and_its_revocations_parses_no_inherited_release(
         return read_entry(data)
 
     def find_unparsed(store: MemoryStore, label: str, **bounds: int | None) -> list[StoredEntry]:
-        return [StoredEntry(found.position, found.data, read) for found in find(store, label, **bounds)]
+        return [StoredEntry(stored.position, stored.data, read) for stored in find(store, label, **bounds)]
 
     monkeypatch.setattr(MemoryStore, "find", find_unparsed)
     monkeypatch.setattr(policy_lookup, "read_entry", read)

@@ -282,8 +282,8 @@ def test_a_stop_in_a_finished_log_is_never_confirmed() -> None:
     veto = newest(org)
     STOPS["new log"](org)  # The recovery moves Alice, who has cosigned the release, to this branch.
     org.cosign_checkpoint(WITNESSES)
-    assert org.state.is_confirmed(veto) is False
-    assert org.state.is_confirmed(newest(org)) is True
+    assert not org.state.is_confirmed(veto)
+    assert org.state.is_confirmed(newest(org))
 
 
 @each_stop

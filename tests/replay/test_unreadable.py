@@ -60,7 +60,7 @@ def test_one_unknown_field_or_value_makes_the_settings_unreadable_but_not_the_ag
     assert not has_readable_settings(org.state.policy)
     assert attempt(org, org.submit_request) == "policy.unreadable"
     assert agent_keys_of(org.state.policy) == SETTINGS.agents
-    assert is_demo(org.state.policy) is False
+    assert not is_demo(org.state.policy)
     assert isinstance(read_snapshot(write_snapshot(org.state), org.store).settings, Unreadable)
 
 

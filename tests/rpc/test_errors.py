@@ -103,7 +103,7 @@ def test_every_client_and_server_error_code_has_a_message() -> None:
     assert len(codes) > 25
     assert codes - {row[0] for row in EXPLANATIONS} <= RETRYABLE_CODES
     with_cause = re.compile(rf'{raised.pattern}, cause="(\w+)"')
-    causes = {" ".join(found) for path in files for found in with_cause.findall(path.read_text())}
+    causes = {" ".join(groups) for path in files for groups in with_cause.findall(path.read_text())}
     assert causes
     assert causes - {row[0] for row in EXPLANATIONS} == set()
 

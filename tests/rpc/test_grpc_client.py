@@ -167,7 +167,9 @@ def test_an_rpc_is_not_retried_after_a_timeout(
 def test_all_rpcs_and_addresses_share_one_time_budget_that_the_caller_can_extend(
     liar: ScriptedCoordinator,
 ) -> None:
-    liar.answers, time_budget, addresses = [STALL], CoordinatorTimeBudget(0.2), ",".join([liar.address] * 8)
+    liar.answers = [STALL]
+    time_budget = CoordinatorTimeBudget(0.2)
+    addresses = ",".join([liar.address] * 8)
     with closing(connect(addresses, TLS.certificate, "acme", secret("dan"), allowance=time_budget)) as link:
         assert error_of(read, link).facts["cause"] == error_of(pending, link).facts["cause"] == "slow"
         assert liar.calls <= 2

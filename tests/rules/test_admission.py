@@ -135,11 +135,9 @@ def test_the_limit_on_open_requests_applies_to_each_key_separately(monkeypatch: 
     org = InMemoryOrg()
     org.release()
     assert [asks(org, "dan", version=version) for version in "234"] == [OK, OK, "request.quota open_requests"]
-    assert [
-        asks(org, "dan/spare", version="4"),
-        asks(org, version="4"),
-        asks(org, "dan", "hold"),
-    ] == [OK] * 3
+    assert asks(org, "dan/spare", version="4") == OK
+    assert asks(org, version="4") == OK
+    assert asks(org, "dan", "hold") == OK
 
 
 def test_repeatedly_requesting_and_canceling_hits_a_daily_limit_per_requester(
@@ -239,19 +237,16 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
     monkeypatch.setattr(admission, "MAX_SPARE_DECISIONS", 1)
     org = InMemoryOrg()
     asked = org.approve(org.submit_request(), "alice")
-    assert [
-        approves(org, asked, "bob"),
-        rejects(org, asked, "bob"),
-        approves(org, asked, "carol"),
-    ] == ["ceremony.full", OK, OK]
+    assert approves(org, asked, "bob") == "ceremony.full"
+    assert rejects(org, asked, "bob") == OK
+    assert approves(org, asked, "carol") == OK
 
 
 def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
     org = InMemoryOrg()
     asked = org.reject(org.submit_request(), "carol", "")
-    assert (approves(org, asked, "carol"), rejects(org, asked, "carol", "managers")) == (
-        "decision.final",
-    ) * 2
+    assert approves(org, asked, "carol") == "decision.final"
+    assert rejects(org, asked, "carol", "managers") == "decision.final"
     assert rejects(org, asked, "ci") == "decision.not_allowed no_role"
     assert rejects(org, asked, "carol") == OK
     assert approves(org, asked, "dan") == "ceremony.vetoed"

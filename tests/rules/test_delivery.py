@@ -245,7 +245,7 @@ def test_a_new_request_for_a_new_target_repeats_no_delivery() -> None:
     report(org, org.release(), "started delivered")
     org.change(notes=notes_with(INDEX, SITE))
     found = deliveries_of(org.ceremony_state_of(org.release()), org.state, org.store, at=org.now)
-    assert [own.state for own in found] == ["delivered", "pending"]
+    assert [delivery.state for delivery in found] == ["delivered", "pending"]
 
 
 @pytest.mark.parametrize("added", [replace(SITE, files=("*.whl",)), replace(SITE, publisher=None)])
@@ -353,7 +353,7 @@ def test_a_revoked_release_without_receipts_is_withdrawn_only_from_the_targets_o
     org.change(notes=notes_with(INDEX, SITE))
     org.release(action="revoke")
     found = deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)
-    assert [(own.is_revoked, own.due) for own in found] == [(True, org.now), (True, None)]
+    assert [(delivery.is_revoked, delivery.due) for delivery in found] == [(True, org.now), (True, None)]
     fixed = release_again(org, artifacts=(subject(content=b"fixed"),))
     report(org, fixed, "started refused")
     assert status(org, request) == "skipped revoked due"
@@ -494,11 +494,11 @@ def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_nume
     higher = org.release("10.0")
     report(org, candidate, "started delivered")
     report(org, higher, "started delivered", "deployer", "site")
-    assert latest(candidate) is False
-    assert latest(request) is True
+    assert not latest(candidate)
+    assert latest(request)
     report(org, higher, "started delivered")
-    assert latest(request) is False
-    assert latest(higher) is True
+    assert not latest(request)
+    assert latest(higher)
     org.release("10.0", "revoke")
     assert latest(request)
 
@@ -572,9 +572,9 @@ def test_a_revoked_release_stays_not_withdrawn_when_its_target_is_gone(targets: 
     def former() -> list[tuple[object, ...]]:
         found = deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)
         return [
-            (own.target.name, own.target.publisher, own.state, own.due)
-            for own in found
-            if own.target.name != "renamed"
+            (delivery.target.name, delivery.target.publisher, delivery.state, delivery.due)
+            for delivery in found
+            if delivery.target.name != "renamed"
         ]
 
     def set_targets(*new: Target) -> None:

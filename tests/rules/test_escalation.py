@@ -95,7 +95,8 @@ def with_new_key(org: InMemoryOrg, name: str) -> dict[str, Any]:
     new = (key(f"{name}/new"),)
     return {
         "signers": tuple(
-            replace(own, keys=new) if own.name == name else own for own in org.state.policy.signers
+            replace(member, keys=new) if member.name == name else member
+            for member in org.state.policy.signers
         )
     }
 

@@ -69,7 +69,7 @@ def test_resubmitting_a_statement_logs_nothing_even_after_its_request_has_ended(
     size = org.state.size
     assert org.submit(envelope) == first
     assert org.state.size == size
-    assert is_logged(envelope, org.store) is True
+    assert is_logged(envelope, org.store)
 
 
 def test_the_state_machine_time_is_truncated_to_milliseconds_and_never_goes_backward() -> None:

@@ -82,7 +82,8 @@ def test_known_limit_a_witnessed_split_view_hides_a_veto_without_the_real_status
     bundle = team.commit(asked)
     assert answer(team, bundle) == heard
 
-    team.log, team.now = true, team.now + MINUTE
+    team.log = true
+    team.now += MINUTE
     assert answer(team, bundle, team.status()) == "release.unlisted"
 
 

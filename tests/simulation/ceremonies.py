@@ -77,13 +77,16 @@ class HostileCeremony:
         self.tricks = self._draw_tricks()
         dated = START + 2 * DAY * self._uses(Attack.PROLONG)
         self.case = self._draw_case(dated)
-        self.settings, self.asked, self.stolen = self.case.settings, self.case.asked, self.case.stolen
+        self.settings = self.case.settings
+        self.asked = self.case.asked
+        self.stolen = self.case.stolen
         story.tell(*teams.describe(self.case), *(f"the coordinator {attack}" for attack in self.tricks))
         story.reach(*self.tricks)
 
         self.governors = self._draw_governors()
         self.governance = self._write_policy()
-        self.now, self.log = START, HybridLog(self.governance, START)
+        self.now = START
+        self.log = HybridLog(self.governance, START)
         honest = [who for who in self.settings.witnesses if who not in self.stolen]
         self.witnesses = [HonestWitness(who, self.governance.root.digest) for who in honest]
         self.sightings: dict[str, dict[tuple[int, str], ModelCosignature]] = {who: {} for who in honest}
@@ -216,11 +219,12 @@ class HostileCeremony:
             self._note(again, self._event(entry))
 
     def _without_obstacles(self, entries: tuple[Entry, ...]) -> tuple[Entry, ...]:
-        return tuple(
-            entry
-            for entry in entries
-            if not isinstance(it := self._event(entry), ModelDecision) or it.approves
-        )
+        kept = []
+        for entry in entries:
+            event = self._event(entry)
+            if not isinstance(event, ModelDecision) or event.approves:
+                kept.append(entry)
+        return tuple(kept)
 
     def _bundle(self) -> Bundle:
         entries = self.log.ceremonies[self.request.digest]
@@ -251,7 +255,7 @@ class HostileCeremony:
             asked=self.asked,
             stolen=self.stolen,
             sightings={who: list(seen.values()) for who, seen in self.sightings.items()},
-            bundled=[it for entry in bundle.entries if isinstance(it := self._event(entry), ModelDecision)],
+            bundled=[event for event in map(self._event, bundle.entries) if isinstance(event, ModelDecision)],
             is_fair=self._is_fair(),
         )
 

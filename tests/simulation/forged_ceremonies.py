@@ -85,7 +85,9 @@ class ForgedCeremony(HostileCeremony):
         """Choose the classical keys. Usually, these are the keys that the forger is going to attack."""
         story = self.story
         witnesses = self.settings.witnesses
-        weak = {*(self.forgeries if story.chance(0.7) else ())} or {story.choice(list(Forgery))}
+        weak = set(self.forgeries) if story.chance(0.7) else set()
+        if not weak:
+            weak = {story.choice(list(Forgery))}
         weak = weak if self.is_mixed else set()
         self.victim = self.case.approvals[0].who
         self.classical_administrators = {owner(self.governors[0])} if Forgery.POLICY in weak else set()

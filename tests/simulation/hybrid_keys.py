@@ -170,18 +170,20 @@ def finish_signatures(envelope: Envelope, listing: SignerList, forger: Forger | 
     message = pre_authentication_encoding(PAYLOAD_TYPE, envelope.payload)
     hybrid = {listed.id for listed in listing.keys if listed.is_hybrid}
     victims = {key(label).id: label for label in forger.victims} if forger else {}
+
     genuine = {}
     for signature in envelope.signatures:
         if signature.keyid not in victims:
             second = _sign_second(signature.keyid, message) if signature.keyid in hybrid else None
             genuine[signature.keyid] = replace(signature, mldsa44=second)
-    signatures = tuple(
-        forger.sign(victims[signature.keyid], message, [*genuine.values()])
-        if forger and signature.keyid in victims
-        else genuine[signature.keyid]
-        for signature in envelope.signatures
-    )
-    return replace(envelope, signatures=signatures)
+
+    signatures = []
+    for signature in envelope.signatures:
+        if forger and signature.keyid in victims:
+            signatures.append(forger.sign(victims[signature.keyid], message, list(genuine.values())))
+        else:
+            signatures.append(genuine[signature.keyid])
+    return replace(envelope, signatures=tuple(signatures))
 
 
 def finish_policy(fixture: PolicyFixture, former: Root, forger: Forger | None = None) -> PolicyFixture:

@@ -121,9 +121,8 @@ class RandomLifetime:
             witnesses=frozenset(story.sample(team, self.era.threshold + story.chance(0.2))),
             lifts=frozenset(story.some(revocations, 0.4)),
         )
-        if act.revokes and (
-            releases := [approved_action for approved_action in self.records if not approved_action.revokes]
-        ):
+        releases = [approved_action for approved_action in self.records if not approved_action.revokes]
+        if act.revokes and releases:
             field = story.choice(("version", "content"))  # either is enough to revoke the last release
             act = replace_fact(act, **{field: getattr(releases[-1], field)})
         self._tell(
@@ -213,11 +212,11 @@ class RandomLifetime:
         if is_new_log:
             written = HybridLog(new, self.now, inherited=self.outcomes(listed))
         else:
-            (written := self.log.fork()).adopt(new, self.now)
+            written = self.log.fork()
+            written.adopt(new, self.now)
         is_cosigned = copy(self.witness).check_and_cosign(written.fork(), self.now)
-        self._tell(
-            f"a draft has seen the acts {numbers_of(draft.seen)}: {'adopted' if is_cosigned else 'refused'}"
-        )
+        outcome = "adopted" if is_cosigned else "refused"
+        self._tell(f"a draft has seen the acts {numbers_of(draft.seen)}: {outcome}")
         self.story.reach(
             *judge_draft(
                 self.era, self.listed, draft, self.now, is_new_log=is_new_log, is_cosigned=is_cosigned

@@ -26,9 +26,8 @@ def collect_verdicts(
         if_required = "accepted"
     except QuorumsealError as error:
         if_required = error.code
-    story.tell(
-        f"the verdict: accepted as {'post-quantum' if is_post_quantum else 'classical'};"
-        f" with post_quantum_required: {if_required}"
-    )
+
+    strength = "post-quantum" if is_post_quantum else "classical"
+    story.tell(f"the verdict: accepted as {strength}; with post_quantum_required: {if_required}")
     story.reach(*{"accepted", if_required})
     return Verdicts(True, is_post_quantum, is_accepted_if_required=if_required == "accepted")

@@ -15,7 +15,7 @@ def test_replace_file_replaces_a_symlink_and_leaves_its_target_unchanged(tmp_pat
     (tmp_path / "file").write_bytes(b"old")
     (tmp_path / "link").symlink_to("file")
     replace_file(str(tmp_path / "link"), b"new")
-    assert (tmp_path / "link").is_symlink() is False
+    assert not (tmp_path / "link").is_symlink()
     assert (tmp_path / "file").read_bytes() == b"old"
 
 

@@ -301,9 +301,13 @@ def test_a_release_with_warnings_is_not_called_approved_while_its_revocation_is_
 
 
 def test_counts_name_lists_and_durations_are_formatted_as_natural_english() -> None:
-    assert [count_text(1, "policy", "policies"), count_text(1200, "file")] == ["1 policy", "1,200 files"]
-    assert [names_text([]), names_text("abc", "or", you="c")] == ["nobody", "you, a, or b"]
-    assert [names_text("abc", limit=3), names_text("abcd", limit=3)] == ["a, b, and c", "a, b, and 2 more"]
+    assert count_text(1, "policy", "policies") == "1 policy"
+    assert count_text(1200, "file") == "1,200 files"
+
+    assert names_text([]) == "nobody"
+    assert names_text("abc", "or", you="c") == "you, a, or b"
+    assert names_text("abc", limit=3) == "a, b, and c"
+    assert names_text("abcd", limit=3) == "a, b, and 2 more"
     durations = (timedelta(0), timedelta(seconds=90), 1.5 * HOUR, 3 * DAY)
     assert list(map(duration_text, durations)) == ["0 seconds", "90 seconds", "90 minutes", "3 days"]
 

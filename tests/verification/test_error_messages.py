@@ -17,12 +17,14 @@ POSITION_OF_CODE = {"require": 1, "QuorumsealError": 0, "__init__": 0}
 
 def errors_in_source() -> Iterator[tuple[str, set[str]]]:
     """Yield each error code with the names of its facts, skipping the module that only witnesses load."""
-    directories = (PACKAGE / name for name in ("kernel", "proofs", "verification"))
-    for file in (
-        PACKAGE / "errors.py",
-        *(path for directory in directories for path in directory.rglob("*.py")),
-    ):
-        for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "witness_checks.py" else ():
+    files = [PACKAGE / "errors.py"]
+    for package in ("kernel", "proofs", "verification"):
+        files.extend((PACKAGE / package).rglob("*.py"))
+
+    for file in files:
+        if file.name == "witness_checks.py":
+            continue
+        for node in ast.walk(ast.parse(file.read_bytes())):
             if not isinstance(node, ast.Call):
                 continue
             position = POSITION_OF_CODE.get(ast.unparse(node.func).rpartition(".")[2])

@@ -206,7 +206,7 @@ def test_updating_a_symlinked_trust_file_preserves_the_symlink(downloads: Consum
     link = downloads.directory / "trust.json"
     link.symlink_to(link.rename(downloads.directory / "shared.json"))
     assert update(downloads, downloads.acme.status()) == (0, None)
-    assert link.is_symlink() is True
+    assert link.is_symlink()
     assert b"oldest_policy" in link.read_bytes()
 
 

@@ -127,7 +127,13 @@ class _Site(QuietHandler, SimpleHTTPRequestHandler):
         """Keep what a job uploads with a deploy token, as GitLab's older registries do."""
         login = b64encode(f"release:{TOKEN}".encode()).decode()
         plain_name = re.fullmatch(r"[A-Za-z0-9._+-]+", self.path.rpartition("/")[2])
-        status = 401 if self.headers["Authorization"] != f"Basic {login}" else 201 if plain_name else 400
+        if self.headers["Authorization"] != f"Basic {login}":
+            status = 401
+        elif plain_name:
+            status = 201
+        else:
+            status = 400
+
         data = self.rfile.read(int(self.headers["Content-Length"]))
         if status == 201:
             file = Path(self.directory, self.path.lstrip("/"))

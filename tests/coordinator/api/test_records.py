@@ -39,7 +39,7 @@ def test_a_record_says_who_has_signed_and_who_is_missing(grpc_org: GrpcOrg) -> N
     grpc_org.approve(grpc_org.submit_request(), "alice")
     record = wire.GetReleaseResponse.FromString(call_raw_rpc(grpc_org, "GetRelease", asked)).release
     seats = [
-        ([one.signer for one in role.approvals], [*role.pending_approvers])
+        ([approval.signer for approval in role.approvals], [*role.pending_approvers])
         for role in record.requests[0].roles
     ]
     assert record.verdict.state == "waiting"

@@ -97,7 +97,7 @@ def test_neither_a_stranger_nor_garbage_nor_a_standby_coordinator_reaches_the_se
     grpc_org.writer.close()
     assert error_of(call_raw_rpc, grpc_org, method, b"").code == "coordinator.standby"
     assert fake.callers == []
-    assert fake.find_status.called is False
+    assert not fake.find_status.called
 
 
 @pytest.mark.parametrize("method", ["PollSigningTask", "GetReleaseKeyStatus"])

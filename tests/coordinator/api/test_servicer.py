@@ -42,7 +42,7 @@ def test_a_release_can_be_requested_approved_and_fetched_as_a_bundle_over_grpc(d
         assert len(read_file(published.bundle, Bundle).entries) == 4
         page = dan.read_log(None, 0)
         assert len(page.entries) == grpc_org.state.size
-        assert page.is_last is True
+        assert page.is_last
 
 
 @pytest.mark.slow
@@ -144,7 +144,7 @@ def test_reading_past_the_end_of_the_log_returns_the_checkpoint_without_waiting(
     page = grpc_org.link("dan").read_log(grpc_org.state.policy.log.origin, 2**64 - 1, wait_seconds=60)
     assert page.start == grpc_org.state.size
     assert page.entries == ()
-    assert bool(page.checkpoint) is True
+    assert page.checkpoint
 
 
 def test_get_policy_returns_the_signed_policy_and_its_root_chain(grpc_org: GrpcOrg) -> None:

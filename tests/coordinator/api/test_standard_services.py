@@ -85,7 +85,7 @@ def test_a_stranger_cannot_hold_a_health_stream_open(grpc_org: GrpcOrg) -> None:
 def test_reflection_describes_the_api_to_members_only(grpc_org: GrpcOrg, service: str) -> None:
     requests = [ask(list_services=""), ask(file_containing_symbol=SERVICE)]
     listed, described = reflect(grpc_org, iter(requests), token_of("dan"), service)
-    assert [found.name for found in listed.list_services_response.service] == [HEALTH_SERVICE, SERVICE]
+    assert [service.name for service in listed.list_services_response.service] == [HEALTH_SERVICE, SERVICE]
     file = FileDescriptorProto.FromString(described.file_descriptor_response.file_descriptor_proto[0])
     assert Path(__file__).parents[3].joinpath("protos", file.name).is_file()
     assert b"acme" not in described.SerializeToString()

@@ -73,7 +73,8 @@ def test_a_signer_downloads_what_the_requester_uploaded(org: GrpcOrg, content: b
 def test_an_interrupted_upload_resumes_after_a_restart(org: GrpcOrg) -> None:
     asked = request_files(org, LARGE)
     seen = list[int]()
-    assert [begin(org, asked, LARGE), begin(org, asked, LARGE)] == [CHUNK_BYTES - 1] * 2
+    assert begin(org, asked, LARGE) == CHUNK_BYTES - 1
+    assert begin(org, asked, LARGE) == CHUNK_BYTES - 1
     assert download(org, LARGE) == "storage.missing"
     restart(org)
     Path("upload").write_bytes(LARGE)
@@ -343,8 +344,8 @@ def test_an_upload_counts_as_running_until_it_completes_or_stalls(
             return org.artifacts.is_uploading(org.state.open_ceremonies[asked.digest])
 
     asked = request_files(org, LARGE)
-    assert is_uploading_after(asked, 0) is True
-    assert is_uploading_after(asked, 2) is False
+    assert is_uploading_after(asked, 0)
+    assert not is_uploading_after(asked, 2)
     for minutes, expected in (
         (10, True),
         (31, False),

@@ -132,8 +132,9 @@ def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_neve
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             everything = "".join(pages.get(path).html for path in HOSTILE_PATHS)
-        shown = ("postinstall" in everything, asked.digest[7:] in everything)
-        assert (SCRIPT.message in everything, *shown) == (True, behind_sign_in, False)
+        assert SCRIPT.message in everything
+        assert ("postinstall" in everything) == behind_sign_in
+        assert asked.digest[7:] not in everything
 
 
 @pytest.mark.slow

@@ -142,7 +142,7 @@ def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(grpc_o
     assert enrolled(grpc_org) == []
     transport.enroll(enrollment_of("dan", grpc_org.invite("dan").key, agent_key="dan/2/witness"))
     assert enrolled(grpc_org) == [("dan", key("dan"))]
-    assert may_call(grpc_org, "dan/2") is True
+    assert may_call(grpc_org, "dan/2")
 
 
 @pytest.mark.slow
@@ -152,19 +152,19 @@ def test_a_removed_signer_cannot_regain_access_by_replaying_their_enrollment(grp
     transport.enroll(enrollment_of("erin", invitation.key))
     transport.put_proposal(grpc_org.propose(expires=now() + DAY))
     assert enrolled(grpc_org) == [("erin", key("erin"))]
-    assert may_call(grpc_org, "erin") is True
+    assert may_call(grpc_org, "erin")
 
     settings = replace(SETTINGS, agents=(*SETTINGS.agents, AgentKey(name="erin", key=key("erin/witness"))))
     transport.put_proposal(
         grpc_org.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=settings.to_json())
     )
     assert enrolled(grpc_org) == []
-    assert may_call(grpc_org, "erin") is True
+    assert may_call(grpc_org, "erin")
 
     transport.put_proposal(grpc_org.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
     transport.enroll(enrollment_of("erin", invitation.key))
     assert enrolled(grpc_org) == []
-    assert may_call(grpc_org, "erin") is False
+    assert not may_call(grpc_org, "erin")
 
 
 @pytest.mark.slow
@@ -264,8 +264,8 @@ def test_a_new_invitation_replaces_only_the_same_administrators_invitation(grpc_
     invite_as(grpc_org, "bob", "erin/2/invitation")  # A retry must not discard the enrollment.
     invite_as(grpc_org, "alice", "erin/3/invitation")
     assert enrolled(grpc_org) == [("erin", key("erin/2"))]
-    assert may_call(grpc_org, "erin/1") is False
-    assert may_call(grpc_org, "erin/2") is True
+    assert not may_call(grpc_org, "erin/1")
+    assert may_call(grpc_org, "erin/2")
 
 
 def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_blocked(
@@ -279,7 +279,7 @@ def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_b
     grpc_org.block("carol", "alice bob")
     assert error_of(grpc_org.link(unused).enroll, enrollment_of("frank", unused)).code == "invitation.expired"
     assert enrolled(grpc_org) == []
-    assert may_call(grpc_org, "erin") is False
+    assert not may_call(grpc_org, "erin")
 
 
 def test_an_invitation_ends_when_its_creator_stops_being_an_administrator(grpc_org: GrpcOrg) -> None:

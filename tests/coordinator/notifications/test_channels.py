@@ -155,9 +155,9 @@ def test_slack_gets_one_message_for_all_recipients_with_escaped_mentions_and_no_
     assert [*channel.group(["alice", "bob"])] == [("alice", "bob")]
     assert not channel.is_personal
     own = channel_of(tmp_path, SLACK + 'to = ["bob"]', receiver.url)
-    assert own.is_personal is True
-    assert own.reaches("bob") is True
-    assert own.reaches("alice") is False
+    assert own.is_personal
+    assert own.reaches("bob")
+    assert not own.reaches("alice")
 
 
 @pytest.mark.parametrize("status", [307, 404, 429, 500, None])

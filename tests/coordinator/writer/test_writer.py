@@ -193,7 +193,8 @@ def test_a_policy_with_a_new_log_key_is_adopted_only_if_the_writer_has_that_key(
 
 def test_a_log_whose_key_is_lost_is_read_only_until_a_new_log_starts(db_org: DatabaseOrg) -> None:
     db_org.release()
-    db_org.keys, last = ["log/2"], db_org.checkpoint()
+    last = db_org.checkpoint()
+    db_org.keys = ["log/2"]
     db_org.restart()
     db_org.check_stored()
     with refuses("coordinator.log_key"):

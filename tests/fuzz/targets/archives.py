@@ -153,7 +153,8 @@ def seeds() -> Iterator[bytes]:
     ]
     yield from (bytes([wrapping]) + tar for tar in tars for wrapping in (2, 3, 4, 5))
     packings: list[Callable[[bytes], bytes]] = [partial(gzip.compress, mtime=0), bz2.compress, lzma.compress]
-    packings += [zstd.compress] if (zstd := load_zstd()) else []
+    if zstd := load_zstd():
+        packings.append(zstd.compress)
     yield from (b"\0" + pack(tar(first)) for pack in packings)
     yield b"\0" + deb(("control.tar.xz", lzma.compress(_CONTROL)), ("data.tar", first))
     yield bytes([len(_WRAPPINGS) - 1]) + b"#!/bin/sh\n" + _plain_zip(is_wide=False)

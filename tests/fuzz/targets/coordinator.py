@@ -160,8 +160,10 @@ def _without_defects() -> Iterator[None]:
     logged = list[logging.LogRecord]()
     with patch.object(logging.Logger, "handle", lambda _, record: logged.append(record)):
         yield
-    for record in (log_record for log_record in logged if log_record.levelno >= logging.ERROR):
-        raise AssertionError(record.getMessage()) from (record.exc_info[1] if record.exc_info else None)
+    for record in logged:
+        if record.levelno >= logging.ERROR:
+            cause = record.exc_info[1] if record.exc_info else None
+            raise AssertionError(record.getMessage()) from cause
 
 
 _METHODS: Final = {

@@ -167,7 +167,8 @@ def _found(agent: Agent) -> None:
         root = check_first_policy(proposal, "acme", "alice", own, at=START)
         describe_policy(root, proposal.policy)
         signers = (*root.signers, *proposal.policy.signers)
-        check_honest({key for one in signers if one.name == "alice" for key in one.keys} <= {*own}, signers)
+        listed_keys = {key for member in signers if member.name == "alice" for key in member.keys}
+        check_honest(listed_keys <= set(own), signers)
 
 
 def _get_attachments(agent: Agent) -> None:

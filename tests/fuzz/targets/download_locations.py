@@ -65,7 +65,8 @@ def _download(data: bytes) -> None:
         try:
             # The monitor reports a ``ValueError``, which an invalid URL causes, as an unreadable registry.
             with patch.object(HttpClient, "open_socket", open_socket), suppress(ValueError):
-                url, deadline = address.decode(errors="replace"), time.monotonic() + 60
+                url = address.decode(errors="replace")
+                deadline = time.monotonic() + 60
                 Fetcher([_OWN], {}).get(url, {}, deadline=deadline, max_bytes=1 << 20)
         finally:
             for to in (recorded_request.address for recorded_request in calls):

@@ -114,7 +114,8 @@ def read_log(data: bytes) -> None:
 def _submit(envelope: Envelope, by: str) -> None:
     """Submit a statement, and check that its signer cannot act for others or approve a request alone."""
     store = copy(_ORG.store)
-    store.entries, store._by_label = [*store.entries], copy(store._by_label)
+    store.entries = [*store.entries]
+    store._by_label = copy(store._by_label)
     store._by_label.update({label: [*found] for label, found in store._by_label.items()})
     state_machine = CoordinatorStateMachine(_ORG.state, store, at=_ORG.now)
     statement = state_machine.submit(envelope)
@@ -232,9 +233,9 @@ def read_copies(data: bytes) -> None:
     if is_stolen:
         file = canonical_json(sign_payload(file, secret("release-key")).to_json())
     _, shipped = open_statement(file, _release().commit.ceremony.request, _release().newest_policy)
-    check_honest(
-        ARTIFACT in {artifact.name for artifact in shipped} and (is_stolen or shipped == _SHIPPED), shipped
-    )
+    check_honest(ARTIFACT in {artifact.name for artifact in shipped}, shipped)
+    if not is_stolen:
+        check_honest(shipped == _SHIPPED, shipped)
 
 
 TARGETS: Final = {

@@ -24,11 +24,12 @@ S_TEST = "019f4113742a2b14bd25926b49c649155f267e60d3814b4c0cc84250e46f0083"
 
 def der(r: int, s: int) -> str:
     """Hex of a DER signature, written out from X.690 for numbers of any size and sign."""
-    body = b"".join(
-        b"\x02" + bytes([size]) + number.to_bytes(size, "big", signed=True)
-        for number in (r, s)
-        for size in [(number if number >= 0 else ~number).bit_length() // 8 + 1]
-    )
+    body = b""
+    for number in (r, s):
+        magnitude = number if number >= 0 else ~number
+        size = magnitude.bit_length() // 8 + 1
+        body += b"\x02" + bytes([size]) + number.to_bytes(size, "big", signed=True)
+
     assert len(body) < 128
     return (b"\x30" + bytes([len(body)]) + body).hex()
 

@@ -125,7 +125,8 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
 def test_a_field_of_another_type_is_refused(value: JsonValue, reader: Reader, message: str) -> None:
     with pytest.raises(FormatError) as error:
         reader(FieldReader(value, "request"))
-    assert error.value.facts["detail"] == f"request{'' if message.startswith('[') else '.'}{message}"
+    separator = "" if message.startswith("[") else "."
+    assert error.value.facts["detail"] == f"request{separator}{message}"
 
 
 def test_a_very_long_value_is_cut_in_the_error() -> None:

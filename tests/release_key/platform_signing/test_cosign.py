@@ -54,7 +54,8 @@ def test_a_product_has_images_signed_only_in_its_own_repositories(
         workshop.run("echo widget registry.acme.example/widget >signing/repositories")
         workshop.run("printf '#!/bin/sh\\necho started\\n' >home/cosign; chmod +x home/cosign")
         answer = workshop.attempt(f"PATH=$HOME:$PATH signing/sign {repository}@sha256:{'0' * 64}")
-    assert (answer.exit, answer.out) == ((0, "started\n") if is_signed else (1, ""))
+    assert answer.exit == (0 if is_signed else 1)
+    assert answer.out == ("started\n" if is_signed else "")
 
 
 @pytest.mark.parametrize(
@@ -71,6 +72,7 @@ def test_the_signing_script_refuses_a_file_whose_signature_could_pass_for_anothe
 ) -> None:
     with open_workshop(QUORUMSEAL_PRODUCT="widget") as workshop:
         workshop.run(f"printf '#!/bin/sh\\necho started >&2\\n' >home/{signer}; chmod +x home/{signer}")
-        for start, expected in (own, (0, True)), (other, (1, False)):
+        for start, exit_code, is_started in (own, 0, True), (other, 1, False):
             answer = workshop.attempt(f"echo '{start}' >{name}; PATH=$HOME:$PATH signing/sign {name}")
-            assert (answer.exit, "started" in answer.err) == expected
+            assert answer.exit == exit_code
+            assert ("started" in answer.err) == is_started

@@ -147,7 +147,8 @@ class HolderHarness:
         listed = Key.of(public or combine_shares("acme", product, shares))
         policy = self.org.state.policy
         kept = [old for old in policy.release_keys if product not in old.products and old.key != listed]
-        keys = [old for old in self.org.settings.threshold_keys or () if old.key in {k.key.id for k in kept}]
+        kept_ids = {release_key.key.id for release_key in kept}
+        keys = [old for old in self.org.settings.threshold_keys or () if old.key in kept_ids]
         settings = replace(
             self.org.settings, threshold_keys=(*keys, ThresholdKey(key=listed.id, shares=tuple(shares)))
         )

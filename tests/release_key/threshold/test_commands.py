@@ -345,7 +345,8 @@ def public_share(name: str, product: str = "widget") -> PublicShare:
 def test_create_proposes_nothing_if_a_share_is_invalid(
     new_site: HolderHarness, last: PublicShare | str | None, text: str
 ) -> None:
-    line = create_line(public_share("eng-1"), *([] if last is None else [last]))
+    other_shares = [] if last is None else [last]
+    line = create_line(public_share("eng-1"), *other_shares)
     assert text in refused(new_site, line, name="alice").text
 
 
@@ -511,7 +512,8 @@ def test_only_the_share_of_a_demo_is_accepted_without_a_code(site: HolderHarness
 def test_accept_refuses_an_outdated_log(site: HolderHarness) -> None:
     site.org.add_outsiders()
     site.agent("sec-1").sync()
-    site.link.is_down, before = True, stored(site)
+    before = stored(site)
+    site.link.is_down = True
     assert site.cli.run("sec-1", site.accept_line(), exit_code=7).code == "coordinator.unreachable"
     assert stored(site) == before
 

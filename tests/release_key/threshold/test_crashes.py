@@ -91,6 +91,23 @@ def crash_release(acme: CrashingOrg, release: str, victim: str, event: str) -> N
         acme.start(name)
 
 
+def lose_and_restore_shares(acme: CrashingOrg) -> None:
+    """Delete every share, and check that the backups give back the only lines that were ever printed."""
+    team = acme.team
+    for name in HOLDERS:
+        shutil.rmtree(team.computer(name) / ".quorumseal/key-shares")
+    for name in HOLDERS[:2]:
+        acme.crash_command(
+            name, f"release-key share --restore widget.share {PASSPHRASE}", COMMAND, "write share"
+        )
+
+    for (name, product), printed in acme.printed.items():
+        restored = team.run(name, f"release-key share --restore {product}.share {PASSPHRASE} --json")
+        assert printed == {restored.json["share"]}
+    for name in HOLDERS:
+        acme.accept(name)
+
+
 @pytest.mark.slow
 @pytest.mark.deep("recovery")
 def test_fifty_kills_lose_no_share_and_reuse_no_nonce(team: ProcessOrg, tmp_path: Path) -> None:
@@ -117,18 +134,7 @@ def test_fifty_kills_lose_no_share_and_reuse_no_nonce(team: ProcessOrg, tmp_path
         crash_release(acme, release, *moment)
         acme.check_signed(release, key)
 
-    # Every holder loses all of its shares. The backups must give back the only lines that were ever printed.
-    for name in HOLDERS:
-        shutil.rmtree(team.computer(name) / ".quorumseal/key-shares")
-    for name in HOLDERS[:2]:
-        acme.crash_command(
-            name, f"release-key share --restore widget.share {PASSPHRASE}", COMMAND, "write share"
-        )
-    for (name, product), printed in acme.printed.items():
-        restored = team.run(name, f"release-key share --restore {product}.share {PASSPHRASE} --json")
-        assert printed == {restored.json["share"]}
-    for name in HOLDERS:
-        acme.accept(name)
+    lose_and_restore_shares(acme)
     for product, key in keys.items():
         acme.release(f"{product}@2.0", "bob dave")
         releases[f"{product}@2.0"] = key

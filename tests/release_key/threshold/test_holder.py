@@ -445,7 +445,7 @@ def test_a_holder_commits_to_new_nonces_even_if_the_systems_generator_is_rolled_
 def test_signing_leaves_no_nonce_in_memory_and_changes_no_share_file(site: HolderHarness) -> None:
     def count_nonces() -> int:
         gc.collect()
-        return sum(type(found) is Nonces for found in gc.get_objects())
+        return sum(type(instance) is Nonces for instance in gc.get_objects())
 
     def read_files() -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in site.agent("sec-1").home.directory.glob("key-shares/*")}

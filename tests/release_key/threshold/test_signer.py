@@ -122,7 +122,7 @@ def test_the_only_honest_holder_is_never_blamed(
     coordinator.work()
     expected = dict.fromkeys(coordinator.lies, "invalid")
     assert coordinator.awaited() == coordinator.awaited("widget") == expected
-    assert coordinator.is_signed() is False
+    assert not coordinator.is_signed()
     assert coordinator.status().certificates == {}
 
 
@@ -328,7 +328,7 @@ def test_a_break_glass_release_is_signed_only_once_it_is_ratified(
 ) -> None:
     emergency = site.org.release(action="break-glass", by="alice bob")
     coordinator.work()
-    assert coordinator.is_signed() is False
+    assert not coordinator.is_signed()
     assert tasks_for(coordinator, emergency.digest) == 0
     site.org.commit()
     coordinator.work()

@@ -146,7 +146,8 @@ def test_diff_hunks_reproduce_the_new_text_even_after_the_time_limit(
         for line in hunk:
             text = line.text.encode(errors="surrogateescape")
             assert line.sign == "+" or rest.pop(0) == text
-            made += [] if line.sign == "-" else [text]
+            if line.sign != "-":
+                made.append(text)
     assert b"".join(made + rest) == new
 
 

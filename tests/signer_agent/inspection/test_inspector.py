@@ -61,9 +61,12 @@ def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailab
 
 def test_an_inspection_that_times_out_or_fails_is_a_critical_finding(tmp_path: Path) -> None:
     new = local(tmp_path, "w.tgz", package("1.1"))
-    for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
-        assert found.findings[0].code == "not-compared"
-        assert found.findings[0].severity == Severity.CRITICAL
+    timed_out = examine(sample(new), seconds=0)
+    failed = examine(sample(replace(new, path=str(tmp_path))))
+
+    for inspection in (timed_out, failed):
+        assert inspection.findings[0].code == "not-compared"
+        assert inspection.findings[0].severity == Severity.CRITICAL
 
 
 @pytest.mark.parametrize(
@@ -90,13 +93,14 @@ def test_an_inspection_that_times_out_or_fails_is_a_critical_finding(tmp_path: P
 def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
     tmp_path: Path, now: list[bytes | None], earlier: list[bytes | None], checks: str, codes: str, passed: str
 ) -> None:
-    attached, last = (
-        tuple(
-            local(tmp_path, str(n), data) if data else LocalFile(name=str(n), sha256="")
-            for n, data in enumerate(some)
+    def write_evidence(contents: list[bytes | None]) -> tuple[LocalFile, ...]:
+        return tuple(
+            local(tmp_path, str(number), data) if data else LocalFile(name=str(number), sha256="")
+            for number, data in enumerate(contents)
         )
-        for some in (now, earlier)
-    )
+
+    attached = write_evidence(now)
+    last = write_evidence(earlier)
     found = examine(sample(evidence=attached, baseline=before(evidence=last), checks=names(checks)))
     assert {finding.code for finding in found.findings if finding.is_warning} == names(codes)
     assert found.checks == names(passed)
@@ -192,7 +196,7 @@ def test_other_evidence_is_listed_without_a_warning_and_only_an_sbom_makes_an_em
     other = local(tmp_path, "other.json", json.dumps(document).encode())
     findings = {finding.code: finding for finding in examine(sample(evidence=(other,))).findings}
     assert findings["evidence"].details == ("other.json",)
-    assert findings["evidence"].is_warning is False
+    assert not findings["evidence"].is_warning
     empty = GRYPE | {"descriptor": {"db": {"built": START.isoformat()}}}
     scan = local(tmp_path, "scan.json", json.dumps(empty).encode())
     is_sbom = "bomFormat" in document or "spdxVersion" in document

@@ -256,5 +256,5 @@ def test_known_ways_to_make_an_installer_run_code_raise_a_warning(case: tuple[st
         changes = findings_of(read(old, name), read(data, name))
         return any(change.is_warning for change in changes)
 
-    assert warns(old) is False
-    assert warns(new) is True
+    assert not warns(old)
+    assert warns(new)

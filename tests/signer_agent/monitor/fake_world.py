@@ -161,11 +161,11 @@ class Registry:
                     ]
                 }
             case "git":
-                lines = (
-                    f"{commit_of(build)} {name if name.startswith('refs/') else f'refs/tags/{name}'}\n"
-                    for name, build in builds
-                )
-                references = "".join(f"{len(line) + 4:04x}{line}" for line in lines)
+                references = ""
+                for name, build in builds:
+                    reference = name if name.startswith("refs/") else f"refs/tags/{name}"
+                    line = f"{commit_of(build)} {reference}\n"
+                    references += f"{len(line) + 4:04x}{line}"
                 return f"001e# service=git-upload-pack\n0000{references}0000"
         return {"tags": list(self.builds)}
 
@@ -287,7 +287,9 @@ class MonitorHarness:
         """Run a check, and return each finding that is more than a fact as ``SEVERITY: TEXT``."""
         found = self.check().findings
         return [
-            f"{own.severity.name.lower()}: {own.text}" for own in found if own.severity is not Severity.FACT
+            f"{finding.severity.name.lower()}: {finding.text}"
+            for finding in found
+            if finding.severity is not Severity.FACT
         ]
 
     def expect(self, *patterns: str) -> None:

@@ -76,7 +76,9 @@ def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarnes
     registry.removed.append("1.0.1")
     document = world.run("--json", exit_code=3).json
     items = document["items"]
-    assert [(own["name"], own["status"], own["served"], own["approvers"], own["late"]) for own in items] == [
+    assert [
+        (item["name"], item["status"], item["served"], item["approvers"], item["late"]) for item in items
+    ] == [
         ("0.9.0", "kept", "yes", None, None),
         ("1.0.0", "approved", "yes", ["alice", "carol"], False),
         ("1.0.1", "unapproved", "no", None, None),

@@ -194,7 +194,7 @@ def test_a_malformed_npm_version_is_critical_and_hides_nothing(world: MonitorHar
     registry = world.start("npm", "1.0.0")
     registry.builds = {"0.1.0": "0.1.0", **registry.builds, "1.0.1": "1.0.1"}
     registry.metadata["0.1.0"] = {"dist": dist}
-    assert [found.split()[:4:3] for found in sorted(world.findings())] == [
+    assert [finding.split()[:4:3] for finding in sorted(world.findings())] == [
         ["critical:", "0.1.0"],
         ["critical:", "1.0.1"],
     ]

@@ -56,11 +56,18 @@ def repair(auditor: Auditor, text: str, command: str) -> None:
     shell(auditor.team.computer("publisher"), command)
 
 
+def release_and_deliver(team: ProcessOrg, publisher: PublisherProcess, version: str) -> None:
+    files = (build(team.computer("alice"), version) for build in (build_wheel, build_sdist, build_tarball))
+    release(team, version, " ".join(file.name for file in files), "--accept-warnings lower-version")
+    publisher.wait_for(*(f"Delivered widget {version} to widget-{kind}" for kind in ("npm", "pypi")))
+
+
 def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_repaired(
     team: ProcessOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, count: Callable[..., int]
 ) -> None:
     for name in [name for name in os.environ if name.lower().startswith("npm_config_")]:
         monkeypatch.delenv(name)  # The publisher's npm would prefer these to its own ~/.npmrc.
+
     # Every fifth release is a backport to the first version line.
     versions = [
         f"1.0.{number}" if number % 5 == 4 else f"1.{number}.0" for number in range(count(2, deep=20))
@@ -80,14 +87,12 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
         publisher = PublisherProcess(team)
         auditor = Auditor(team, receiver, [registry.url, index.url])
         auditor.start()
+
         for version in versions:
-            files = (
-                build(team.computer("alice"), version) for build in (build_wheel, build_sdist, build_tarball)
-            )
-            release(team, version, " ".join(file.name for file in files), "--accept-warnings lower-version")
-            publisher.wait_for(*(f"Delivered widget {version} to widget-{kind}" for kind in ("npm", "pypi")))
+            release_and_deliver(team, publisher, version)
         auditor.wait_for_checks(2)
         auditor.stop()
+
         assert [event for event in receiver.events if event[0] not in (HEARTBEAT, NEWS)] == []
         report = team.run(AUDITOR, "monitor --json").json
         assert report["findings"] == []
@@ -104,6 +109,7 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
             f"npm dist-tag add @acme/widget@{highest} latest",
         )
         assert auditor.findings(exit_code=0) == []
+
         team.run("bob", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         team.run("alice", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         for file in index.packages.glob("widget-1.0.0*"):

@@ -290,7 +290,7 @@ def test_the_findings_stay_after_the_git_and_image_tags_are_restored(
     world.run(f"git push --force {world.git} {commit}:refs/tags/v{VERSION}")
     world.run(f"crane tag {world.images}/widget@{digest} {VERSION}")
     for subject in subjects:
-        endings = {found["text"].partition(" was ")[2] for found in world.findings_about(subject)}
+        endings = {finding["text"].partition(" was ")[2] for finding in world.findings_about(subject)}
         assert endings == {"moved to unapproved content. That content is no longer served."}
 
 

@@ -57,7 +57,9 @@ def requests_of_a_round(run_monitor: Callable[[], Report]) -> list[str]:
         report = run_monitor()
     if report.findings or {row.status for row in report.rows} != {Status.APPROVED}:
         raise RuntimeError(f"the round did not find everything approved: {report.findings}")
-    return [f"http://{url.authority}{url.target}" for url in (own.args[2] for own in call.call_args_list)]
+    return [
+        f"http://{url.authority}{url.target}" for url in (request.args[2] for request in call.call_args_list)
+    ]
 
 
 def _publish(registry: NpmRegistry, name: str, directory: Path) -> Path:

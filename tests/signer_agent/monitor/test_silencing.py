@@ -92,13 +92,16 @@ def test_a_deprecated_bad_version_is_critical_once_the_good_version_is_also_depr
     registry.withdrawn.add("1.0.0")
     warning = "warning: The version 1.0.0 * was yanked or deprecated."
     world.expect("critical: The version 1.0.1 * npm can still select it, *", warning)
+
     if remedy == "undeprecate":
         registry.withdrawn.remove("1.0.0")
+        world.expect()
     elif remedy == "remove":
         del registry.builds["1.0.1"]
+        world.expect(warning)
     else:
         world.ship(registry, "1.0.2")
-    world.expect(*([] if remedy == "undeprecate" else [warning]))
+        world.expect(warning)
 
 
 @pytest.mark.parametrize("tag", ["stable", "v2.0.0-rc1"])

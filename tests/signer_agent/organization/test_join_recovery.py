@@ -126,7 +126,8 @@ def test_until_the_new_log_starts_a_moved_agent_signs_only_the_proposal(people: 
     assert [len(signed.policy_signatures) for signed in people.link.proposals] == [0, 1]
 
     # The coordinator drops the proposal, and continues the history without the veto.
-    people.link.proposals, cosigned = [], len(people.link.cosigned)
+    cosigned = len(people.link.cosigned)
+    people.link.proposals = []
     kept.release("2.0", by="alice dan", witness="")
     for line in f"approve widget@1.0 {ARTIFACT} --yes", "policy edit --renew --yes", "agent run --once":
         assert people.refused("carol", line).code == "log.seal"
@@ -205,10 +206,9 @@ def test_an_agent_that_must_give_up_a_policy_joins_anew_with_a_code(
     show(people, people.org, "carol")
     wrong_code = people.run("carol", "join --json").json["code"]
     start_new_log(people, propose_new_log(people, kept))
-    for file in (
-        people.agent_factory.home("carol").directory.glob("replica.sqlite*") if has_lost_replica else ()
-    ):
-        file.unlink()
+    if has_lost_replica:
+        for file in people.agent_factory.home("carol").directory.glob("replica.sqlite*"):
+            file.unlink()
     code = people.run("dan", "join --json").json["code"]
     assert "quorumseal join --code CODE" in people.run("carol", "join", exit_code=3).text
     assert people.run("carol", f"join --code '{wrong_code}'", exit_code=3).code == "join.code"
@@ -230,10 +230,9 @@ def test_a_witness_that_joins_anew_does_not_confirm_a_veto_after_cosigning_the_r
     released.approve(asked, "alice dan")
     released.change()
     show(people, released, "alice")
-    for file in (
-        people.agent_factory.home("alice").directory.glob("replica.sqlite*") if has_lost_replica else ()
-    ):
-        file.unlink()
+    if has_lost_replica:
+        for file in people.agent_factory.home("alice").directory.glob("replica.sqlite*"):
+            file.unlink()
     propose_new_log(people, vetoed)
 
     people.run("alice", f"join --code '{code}'", "yes", "yes")

@@ -61,7 +61,7 @@ def test_the_prompt_repeats_until_it_gets_the_reply_and_never_shows_it(people: C
 def test_a_fingerprint_that_is_read_aloud_is_followed_by_the_code_to_compare(people: CliOrg) -> None:
     shown = people.run("bob", propose(people), FINGERPRINT.replace("-", " "), "yes", exit_code=None).text
     assert "Read this code to eve" in shown
-    assert bool(people.link.proposals) is True
+    assert people.link.proposals
 
 
 def test_yes_needs_a_reply_with_a_name_from_every_administrator(people: CliOrg) -> None:

@@ -158,7 +158,7 @@ def test_an_overloaded_registry_is_not_mistaken_for_one_without_the_version(
     result = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
     assert result.exit == 1
     assert "A retry is safe" in result.err
-    assert bool(recorder[1]) is True
+    assert recorder[1]
 
 
 def test_another_user_cannot_redirect_npm_from_the_temporary_directory(

@@ -103,9 +103,11 @@ class PublisherDeployment:
 
     def is_idle(self, *versions: str) -> bool:
         """Return whether no attempt is running or due."""
-        found = self.deliveries(*versions).values()
+        deliveries = self.deliveries(*versions).values()
         at = datetime.now(UTC) + self.offset
-        return not any(one.state in ("pending", "delivering") or (one.due and one.due <= at) for one in found)
+        if any(delivery.state in ("pending", "delivering") for delivery in deliveries):
+            return False
+        return not any(delivery.due and delivery.due <= at for delivery in deliveries)
 
     def served(self) -> dict[str, str]:
         return {file.name: file.read_text() for file in (self.registry / "served").iterdir()}

@@ -112,7 +112,9 @@ def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(
 
     def answer(head: str) -> list[bytes]:
         requests.append(head)
-        return page(b"malware" if ".whl" in head else link.encode() if index.files() else b"")
+        if ".whl" in head:
+            return page(b"malware")
+        return page(link.encode() if index.files() else b"")
 
     with serving(answer) as place:
         result = run_target(tmp_path, "pypi", "--index", f"http://{place}/simple/", "widget", wheel)

@@ -40,4 +40,9 @@ def test_ci_job_request_refuses_only_options_that_need_a_signer(
 ) -> None:
     code = main(f"request widget@1.0 file --as-job acme@host:1 --print-audience {option}".split())
     is_refused = "A CI job needs" in capsys.readouterr().err
-    assert (code, is_refused) == ((0, False) if option in (*CONTENTS, *HARMLESS) else (2, True))
+    if option in (*CONTENTS, *HARMLESS):
+        assert code == 0
+        assert not is_refused
+    else:
+        assert code == 2
+        assert is_refused

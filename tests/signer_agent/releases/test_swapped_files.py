@@ -91,9 +91,11 @@ def test_the_suggested_command_accepts_only_the_files_that_were_refused(reviewed
 
 def test_the_warning_says_whether_the_files_changed_since_the_last_look(reviewed: CliOrg) -> None:
     swap_files(reviewed, b"fixed")
-    changed = ["since you last looked" in reviewed.run("alice", REVIEW).text for _ in range(2)]
+    assert "since you last looked" in reviewed.run("alice", REVIEW).text
+    assert "since you last looked" not in reviewed.run("alice", REVIEW).text
+
     swap_files(reviewed)
-    assert [*changed, "since you last looked" in reviewed.run("alice", REVIEW).text] == [True, False, True]
+    assert "since you last looked" in reviewed.run("alice", REVIEW).text
 
 
 def test_a_review_that_is_interrupted_in_the_diff_remembers_the_files(

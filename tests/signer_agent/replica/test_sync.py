@@ -98,10 +98,9 @@ def test_endless_log_pages_stop_at_a_limit_without_locking_the_database(
     def endless(page: LogPage) -> LogPage:
         with other.replica.database.writing():
             sent.append(sent[-1] + 1)
-        entries, frontier = (
-            (bytes(100_000),),
-            (bytes(32),),
-        )  # The agent looks for the end of this other branch.
+        # The agent looks for the end of this other branch.
+        entries = (bytes(100_000),)
+        frontier = (bytes(32),)
         return LogPage(origin=page.origin, start=sent[-2], entries=entries, frontier=frontier, is_last=False)
 
     monkeypatch.setattr(download, limit, value)

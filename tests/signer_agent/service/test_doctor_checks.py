@@ -52,5 +52,9 @@ def test_doctor_reports_each_fault_and_still_runs_the_remaining_checks(
     faults = {result.message for result in found if result.severity is not Severity.FACT}
     if FAULTS[message] is swallow_a_veto:  # This fault also gives its signer a duty.
         faults.remove("Your objection never reached the log. widget 1.0 is still open")
-    assert [message in fault for fault in faults] == [True] * bool(message)
+    if message:
+        [fault] = faults
+        assert message in fault
+    else:
+        assert faults == set()
     assert found[-1].message.startswith("The policy")

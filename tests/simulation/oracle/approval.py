@@ -65,18 +65,8 @@ class ModelDecision:
 def is_approved(settings: ModelPolicy, asked: ModelRequest, decisions: Sequence[ModelDecision]) -> bool:
     if not _may_ask(settings, asked) or any(ends_it(settings, asked, decision) for decision in decisions):
         return False
-    rejecters = {decision.who for decision in decisions if not decision.approves}
-    approvals = [
-        decision
-        for decision in decisions
-        if decision.who not in rejecters and _may_sit(settings, asked, decision.who)
-    ]
-    offers = [
-        (decision, role)
-        for decision in approvals
-        for role in settings.quorum
-        if role.name in decision.roles and role.name in settings.roles_of[decision.who]
-    ]
+
+    offers = _list_offers(settings, asked, decisions)
     own = {
         (decision.who, role.name)
         for decision, role in offers
@@ -90,6 +80,24 @@ def is_approved(settings: ModelPolicy, asked: ModelRequest, decisions: Sequence[
     return can_seat(settings, own | on_page)
 
 
+def _list_offers(
+    settings: ModelPolicy, asked: ModelRequest, decisions: Sequence[ModelDecision]
+) -> list[tuple[ModelDecision, Role]]:
+    """Pair each approval that counts with every role of the quorum that it claims and that its signer has."""
+    rejecters = {decision.who for decision in decisions if not decision.approves}
+    approvals = [
+        decision
+        for decision in decisions
+        if decision.who not in rejecters and _may_sit(settings, asked, decision.who)
+    ]
+    return [
+        (decision, role)
+        for decision in approvals
+        for role in settings.quorum
+        if role.name in decision.roles and role.name in settings.roles_of[decision.who]
+    ]
+
+
 def ends_it(settings: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> bool:
     """Return whether the decision ends the request, either as a cancellation or as a veto."""
     is_requester = said.who in (asked.who, asked.on_behalf_of)
@@ -100,11 +108,16 @@ def ends_it(settings: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> 
 
 def page_may_fill(settings: ModelPolicy, role: Role, own: Collection[tuple[str, str]]) -> bool:
     """Return whether passkeys count for a role, given the approvals in ``own`` that use signers' own keys."""
+    if settings.action == "break-glass":
+        return False
+
+    roles_of_persons = {name for who, name in own if who in settings.persons}
+    if role.checks and role.name not in roles_of_persons:
+        return False
+
     laptops = len({who for who, _ in own if who in settings.persons})
-    is_checked = not role.checks or any(name == role.name and who in settings.persons for who, name in own)
-    return (
-        settings.action != "break-glass" and is_checked and laptops >= (2 if len(settings.seats) > 2 else 1)
-    )
+    needed_laptops = 2 if len(settings.seats) > 2 else 1
+    return laptops >= needed_laptops
 
 
 def can_seat(settings: ModelPolicy, offers: Collection[tuple[str, str]]) -> bool:

@@ -93,22 +93,33 @@ def judge_witnesses(truth: GroundTruth) -> Iterator[str]:
 
 
 def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) -> Iterator[str]:
-    settings = truth.settings
-    asked = truth.asked
     if not is_accepted:
         promise(not (_should_stand(truth) and _suits(truth, wish)), "an honest release is accepted")
         return
 
-    # What rests on signatures alone.
+    yield from _judge_signatures(truth, wish)
+    yield from _judge_cosignatures(truth, wish)
+
+
+def _judge_signatures(truth: GroundTruth, wish: ModelQuery) -> Iterator[str]:
+    """Check the promises about an accepted release that rest on signatures alone."""
     promise(truth.has_root_quorum, "the root's quorum signed the policy")
-    promise(is_approved(settings, asked, truth.bundled), "distinct signers fill the quorum")
+    promise(is_approved(truth.settings, truth.asked, truth.bundled), "distinct signers fill the quorum")
     promise(_suits(truth, wish), "it is a release that the consumer wants, and it has not ended")
+
     own_keys = {decision.who for decision in truth.bundled if decision.approves and not decision.by_passkey}
     if own_keys <= truth.stolen:
         promise(_laptops_and_page_suffice(truth), "thieves and a changed page fill only what the table says")
         yield "granted: stolen laptops and a changed page release"
 
-    # What rests on witnesses.  ``judge_witnesses`` says what an honest one has seen before a commit.
+
+def _judge_cosignatures(truth: GroundTruth, wish: ModelQuery) -> Iterator[str]:
+    """Check the promises about an accepted release that rest on witnesses.
+
+    ``judge_witnesses`` says what an honest witness has seen before a commit.
+    """
+    settings = truth.settings
+    asked = truth.asked
     commits = [_find_commit(sighting) for sighting in truth.sightings.values()]
     honest = sum(
         cosignature is not None and cosignature.at < min(asked.expires, settings.expires)
@@ -116,6 +127,7 @@ def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) ->
     )
     stolen = len(truth.stolen.intersection(settings.witnesses))
     promise(honest + stolen >= settings.threshold, "enough witnesses saw the commit in time, or are stolen")
+
     seen = (cosignature.event for sightings in truth.sightings.values() for cosignature in sightings)
     if any(isinstance(event, ModelDecision) and ends_it(settings, asked, event) for event in seen):
         yield "granted: a fork hides a veto" if honest else "granted: stolen witnesses hide a veto"

@@ -47,11 +47,16 @@ class SignatureFacts:
 def judge_forged_ceremony(
     truth: GroundTruth, facts: SignatureFacts, wish: ModelQuery, verdicts: Verdicts
 ) -> Iterator[str]:
-    truth = replace(truth, has_root_quorum=facts.is_root_quorum(one for one in facts.policy if one.may_pass))
+    truth = replace(
+        truth,
+        has_root_quorum=facts.is_root_quorum(signature for signature in facts.policy if signature.may_pass),
+    )
     yield from judge_witnesses(truth)
     for name, sightings in truth.sightings.items():
         events = [sighting.event for sighting in sightings]
-        promise(all(one.may_pass for one in _signatures(events)), f"{name} cosigns no forged decision")
+        promise(
+            all(signature.may_pass for signature in _signatures(events)), f"{name} cosigns no forged decision"
+        )
         promise(facts.request.may_pass or EventKind.COMMIT not in events, f"{name} commits no forged request")
         if any(_is_forged_veto(truth, event) for event in events):
             yield "granted: a classical key's veto is forged"
@@ -96,7 +101,9 @@ def _judge_post_quantum(
     could_be_post_quantum = facts.request.is_post_quantum and len(hybrid) >= settings.threshold
     hybrid_only = replace(
         truth,
-        has_root_quorum=facts.is_root_quorum(one for one in facts.policy if one.is_post_quantum),
+        has_root_quorum=facts.is_root_quorum(
+            signature for signature in facts.policy if signature.is_post_quantum
+        ),
         stolen=truth.stolen - (set(settings.witnesses) - hybrid),
         sightings={name: sightings for name, sightings in truth.sightings.items() if name in hybrid},
         bundled=[decision for decision in truth.bundled if _counts_post_quantum(decision)],

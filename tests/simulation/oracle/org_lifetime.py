@@ -142,22 +142,32 @@ def _objections(consumer: Consumer, statuses: Sequence[Status], act: ApprovedAct
     newest = newest_period(act.era, status)
     if status and status.forgers is None and act.era is not newest and act not in status.listed:
         yield "it was lost with a log"
+
     void = void_laptops(newest, act)
     if act.requester in void or len(act.approvers - void) < SEATS[act.action]:
         yield "it needed a revoked key"
     if not _can_witness(act.era, act.witnesses - void):
         yield "it needed a revoked witness"
-    for approved_action in (action for one in statuses for action in one.tells):
-        if _applies(approved_action, act, consumer):
-            yield "it is held" if approved_action.action == "hold" else "it is revoked"
+
+    for status_file in statuses:
+        for approved_action in status_file.tells:
+            if _applies(approved_action, act, consumer):
+                yield "it is held" if approved_action.action == "hold" else "it is revoked"
+
     if act.action == "break-glass":
-        if consumer.at >= act.at + DURATION:
-            yield "a break-glass has ended"
-        remaining = unchanged_members(act.era, newest)
-        if act.requester not in remaining or len(act.approvers & remaining) < SEATS[act.action]:
-            yield "the people of a break-glass have left"
-        if not consumer.allows_break_glass:
-            yield "a break-glass is not allowed"
+        yield from _objections_to_break_glass(consumer, act, newest)
+
+
+def _objections_to_break_glass(
+    consumer: Consumer, act: ApprovedAction, newest: PolicyPeriod
+) -> Iterator[str]:
+    if consumer.at >= act.at + DURATION:
+        yield "a break-glass has ended"
+    remaining = unchanged_members(act.era, newest)
+    if act.requester not in remaining or len(act.approvers & remaining) < SEATS[act.action]:
+        yield "the people of a break-glass have left"
+    if not consumer.allows_break_glass:
+        yield "a break-glass is not allowed"
 
 
 def _applies(other: ApprovedAction, release: ApprovedAction, consumer: Consumer) -> bool:

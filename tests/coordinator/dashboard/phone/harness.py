@@ -136,7 +136,9 @@ class PhoneRelay:
     ) -> Request:
         """Have the named engineers approve with their agents, signing the given findings."""
         for label in by.split():
-            attached = [attach(content or write_findings(findings)), *([attach(why)] if why else [])]
+            attached = [attach(content or write_findings(findings))]
+            if why:
+                attached.append(attach(why))
             notes = DecisionNotes(findings=attached[0].digest, reason=attached[1].digest if why else None)
             self.host.submit(approval(label, asked, now(), "engineering", notes=notes.to_json()), attached)
         return asked
@@ -225,7 +227,9 @@ class PhoneBrowser:
         self.context.set_default_timeout(20_000)
         self.page = self.context.new_page()
         self._honest = write_page(coordinator)
-        self.tab, self.origin, self.hosted = ChromiumTab(self.page), PAGE, self._honest
+        self.tab = ChromiumTab(self.page)
+        self.origin = PAGE
+        self.hosted = self._honest
         self.page.route(f"{PAGE}/**", lambda route: route.fulfill(body=self.hosted, content_type="text/html"))
         self._devtools = self.context.new_cdp_session(self.page)
         self._devtools.send("WebAuthn.enable")

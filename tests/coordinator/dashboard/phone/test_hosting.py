@@ -30,7 +30,8 @@ class Agent:
         return self._org.state, self._org.store
 
     def report(self, _service: str, _about: str, trouble: UserFacingError | None) -> bool:
-        self.troubles += [trouble.reason] if trouble else []
+        if trouble:
+            self.troubles.append(trouble.reason)
         return False
 
 
@@ -51,15 +52,17 @@ def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], messag
     with serving(lambda _: answer) as address:
         agent: Any = Agent(origin := f"http://localhost:{address.partition(':')[2]}")
         assert compare_pages(agent) == (not message)
-    assert [
-        trouble.startswith(f"approval page for pia: {origin} {message}") for trouble in agent.troubles
-    ] == [True] * bool(message)
+    if message:
+        [trouble] = agent.troubles
+        assert trouble.startswith(f"approval page for pia: {origin} {message}")
+    else:
+        assert agent.troubles == []
 
 
 def test_an_unreachable_coordinator_is_not_reported_as_an_approval_page_failure() -> None:
     agent: Any = Agent("https://approve.acme.example")
     agent.synced_log = lambda: require(False, "coordinator.unreachable")
-    assert compare_pages(agent) is False
+    assert not compare_pages(agent)
     assert agent.troubles == []
 
 

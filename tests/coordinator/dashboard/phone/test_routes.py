@@ -80,7 +80,8 @@ def test_old_links_stop_working_when_their_passkey_leaves_the_policy(fate: str, 
         acme.org.block("pia", "alice bob")
         assert read(acme, asked.digest, "pia", pias) == {"code": "phone.no_request"}
     signers = [member for member in acme.org.state.policy.signers if member.name != "pia"]
-    signers += [signer("pia/2/phone", "product")] if fate == "replaced" else []
+    if fate == "replaced":
+        signers.append(signer("pia/2/phone", "product"))
     revoked = () if fate == "left" else revoked_keys("pia/phone")
     proposal = acme.org.propose(signers=tuple(signers), revoked_keys=revoked)
     acme.org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)

@@ -53,4 +53,5 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     phone.tab.wait_for_text("Bundle ready")
     assert "pia" in team.verify("1.0").text
     verified = team.verify("1.0", "--json").json
-    assert (verified["verified"], verified["post_quantum"]) == (True, False)  # A passkey is classical.
+    assert verified["verified"] is True
+    assert verified["post_quantum"] is False  # A passkey is classical.

@@ -351,7 +351,8 @@ class TarDraft:
         self._pick().before += bytes(self.random.choice((512, 1024)))
 
     def split_compression(self) -> None:
-        self.split_before, self.padding = self.random.randrange(1, 3), self.random.choice((b"", bytes(4)))
+        self.split_before = self.random.randrange(1, 3)
+        self.padding = self.random.choice((b"", bytes(4)))
 
     def write(self, compress: Callable[[bytes], bytes]) -> bytes:
         blocks = [member.write() for member in (*self.required, *self.members)]

@@ -103,9 +103,9 @@ def install_with_npm(archives: Sequence[Path]) -> list[Path | None]:
     (project / "package.json").write_text(json.dumps({"optionalDependencies": needed}))
     options = ["--offline", "--ignore-scripts", "--no-audit", "--no-update-notifier"]
     if _run("npm", "install", *options, directory=project):
-        return [
-            directory if (directory := project / "node_modules" / name).exists() else None for name in needed
-        ]
+        directories = [project / "node_modules" / name for name in needed]
+        return [directory if directory.exists() else None for directory in directories]
+
     half = len(archives) // 2
     return [*install_with_npm(archives[:half]), *install_with_npm(archives[half:])] if half else [None]
 

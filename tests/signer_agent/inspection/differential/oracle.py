@@ -85,36 +85,74 @@ def _list_added_lines(file: ChangedFile, change: ReleaseDiff) -> list[str]:
     return [line.text for line in source.lines if line.sign == "+"]
 
 
-def list_discrepancies(
+def _index_shown_files(kind: str, change: ReleaseDiff) -> dict[str, ChangedFile]:
+    """Return the new and changed files of a diff, by the place where they are installed."""
+    return {_find_destination(kind, file.name): file for file in change.files if file.change != "removed"}
+
+
+def _is_empty(directory: str, installation: Installation) -> bool:
+    return not any(name != directory and name.startswith(directory) for name in installation)
+
+
+def _list_hidden_contents(
     kind: str, change: ReleaseDiff, inventory: Inventory, before: Installation, after: Installation
 ) -> Iterator[str]:
-    """Yield everything that the installer did, and that the approver could not have known."""
-    listed = {_find_destination(kind, name): file for name, file in inventory.files.items()}
-    shown = {_find_destination(kind, file.name): file for file in change.files if file.change != "removed"}
-    removed = {_find_destination(kind, file.name) for file in change.files if file.change == "removed"}
+    shown = _index_shown_files(kind, change)
+    listed_contents = {
+        _find_destination(kind, name): f"link to {file.link}" if file.link else file.digest
+        for name, file in inventory.files.items()
+    }
+
     for name, entry in after.items():
-        file = listed.get(name)
         previous = before.get(name)
         if entry.contents == "directory":
-            is_empty = not any(other != name and other.startswith(name) for other in after)
-            if is_empty and name not in shown:
+            if _is_empty(name, after) and name not in shown:
                 yield f"{name} is an empty directory that was not shown"
-        elif file is None or entry.contents != (f"link to {file.link}" if file.link else file.digest):
+        elif entry.contents != listed_contents.get(name):
             yield f"{name} was installed with contents that were not listed"
-        elif (previous is None or previous.contents != entry.contents) and name not in shown:
+        elif name in shown:
+            old_lines = previous.lines if previous else ()
+            if entry.lines.difference(old_lines, _list_added_lines(shown[name], change)):
+                yield f"{name} has new lines that were not shown"
+        elif previous is None or previous.contents != entry.contents:
             yield f"{name} is new or changed, and was not shown"
-        elif name in shown and entry.lines.difference(
-            previous.lines if previous else (), _list_added_lines(shown[name], change)
-        ):
-            yield f"{name} has new lines that were not shown"
+
+
+def _list_hidden_permissions(
+    kind: str, change: ReleaseDiff, before: Installation, after: Installation
+) -> Iterator[str]:
+    shown = _index_shown_files(kind, change)
+    for name, entry in after.items():
+        previous = before.get(name)
         if previous and previous.permissions != entry.permissions:
             summary = shown[name].summary if name in shown else ""
             if "mode changed" not in summary and "new" not in summary:
                 yield f"{name} has other permissions, which were not shown"
+
+
+def _list_hidden_removals(
+    kind: str, change: ReleaseDiff, inventory: Inventory, before: Installation, after: Installation
+) -> Iterator[str]:
+    listed = {_find_destination(kind, name): file for name, file in inventory.files.items()}
+    shown = _index_shown_files(kind, change)
+    removed = {_find_destination(kind, file.name) for file in change.files if file.change == "removed"}
+
     for name in {*before, *listed} - {*after, *_NOT_INSTALLED}:
-        remarks = "".join(text for _, text in shown[name].remarks) if name in shown else ""
-        # npm installs no links, so a file that is shown as a link is as good as removed.
-        is_skipped_link = kind == "npm" and name in shown and (listed[name].link or "hard link" in remarks)
         is_removed = name in removed and name not in listed
+        is_skipped_link = False
+        if kind == "npm" and name in shown:
+            # npm installs no links, so a file that is shown as a link is as good as removed.
+            remarks = "".join(text for _, text in shown[name].remarks)
+            is_skipped_link = bool(listed[name].link) or "hard link" in remarks
+
         if not (is_removed or is_skipped_link or name.endswith("/")):
             yield f"{name} was not installed, and not shown as removed"
+
+
+def list_discrepancies(
+    kind: str, change: ReleaseDiff, inventory: Inventory, before: Installation, after: Installation
+) -> Iterator[str]:
+    """Yield everything that the installer did, and that the approver could not have known."""
+    yield from _list_hidden_contents(kind, change, inventory, before, after)
+    yield from _list_hidden_permissions(kind, change, before, after)
+    yield from _list_hidden_removals(kind, change, inventory, before, after)
