@@ -53,20 +53,30 @@ class ReleaseReader:
         """Yield a target's releases, oldest first, including the ones that are no longer valid."""
         for commit in history.find(index_keys.released(target.product)):
             digest = commit.entry.ceremony or ""
-            size, ceremony = self._loaded.get(digest, (0, None))
+            size_when_loaded, ceremony = self._loaded.get(digest, (0, None))
             is_settled = ceremony and ceremony.is_witnessed and commit.entry.at < at - MAX_REQUEST_AGE
-            if ceremony is None or not (size == state.size or is_settled):
-                self._loaded[digest] = state.size, (ceremony := load_ceremony(history, digest))
+            is_current = size_when_loaded == state.size or is_settled
+            if ceremony is None or not is_current:
+                ceremony = load_ceremony(history, digest)
+                self._loaded[digest] = state.size, ceremony
+
             validity = validity_of(ceremony, state, history, at=at).condition
             # A release that a new log dropped is history, which only shipped.txt can acknowledge.
-            is_excluded = ceremony.request.action.is_temporary and not target.break_glass
-            if validity is Validity.UNLISTED or is_excluded:
+            if validity is Validity.UNLISTED:
                 continue
-            artifacts: dict[str, frozenset[str]] = {}
-            for artifact in chain.from_iterable(target.matches(ceremony.request).values()):
-                sha256 = artifact.digest.sha256.hex()
-                artifacts[sha256] = artifacts.get(sha256, frozenset()) | {artifact.name.rpartition("/")[2]}
-            yield Release(target, ceremony, validity, artifacts)
+            if ceremony.request.action.is_temporary and not target.break_glass:
+                continue
+
+            yield Release(target, ceremony, validity, _file_names_by_hash(target, ceremony))
+
+
+def _file_names_by_hash(target: Target, ceremony: CeremonyState) -> dict[str, frozenset[str]]:
+    file_names: dict[str, frozenset[str]] = {}
+    for artifact in chain.from_iterable(target.matches(ceremony.request).values()):
+        sha256 = artifact.digest.sha256.hex()
+        file_name = artifact.name.rpartition("/")[2]
+        file_names[sha256] = file_names.get(sha256, frozenset()) | {file_name}
+    return file_names
 
 
 def active_revocations(

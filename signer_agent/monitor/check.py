@@ -32,7 +32,7 @@ from signer_agent.monitor.findings import (
     subject_of,
 )
 from signer_agent.monitor.items import Listing, Location
-from signer_agent.monitor.ledger import Ledger, merge
+from signer_agent.monitor.ledger import Ledger, Sightings, merge
 from signer_agent.monitor.organization import (
     MAX_COORDINATOR_SECONDS,
     NO_SHIPPED_LIST,
@@ -74,33 +74,43 @@ class Monitor:
         listings: dict[str, Listing] = {}
         # The log is read after the locations, so that a new approval causes no false finding.
         while True:
-            listings |= self._read(monitored_targets(context.stored_log()[0]).keys() - listings.keys())
+            state, _ = context.stored_log()
+            unread = monitored_targets(state).keys() - listings.keys()
+            listings |= self._read(unread)
+
             sync_error = context.sync_if_possible(seconds=MAX_COORDINATOR_SECONDS)
             state, history = context.stored_log()
-            if (targets := monitored_targets(state)).keys() <= listings.keys():
+            targets = monitored_targets(state)
+            if targets.keys() <= listings.keys():
                 break
+
         at = datetime.now(UTC)
         shipped = load_shipped(context, state)
         findings = list(log_findings(state, at=at))
-        findings += [sync_finding(sync_error, state)] if sync_error else []
-        findings += [NO_SHIPPED_LIST] if shipped is None else []
+        if sync_error:
+            findings.append(sync_finding(sync_error, state))
+        if shipped is None:
+            findings.append(NO_SHIPPED_LIST)
+
         judges = []
-        for text, own in targets.items():
+        for location, location_targets in targets.items():
             releases = list[Release]()
             revocations = list[Revocation]()
-            for target in own:
+            for target in location_targets:
                 releases += self._releases.releases_for(target, state, history, at=at)
                 revocations += active_revocations(target, state, history, at=at)
-            is_by_tag = all(target.tags_start_requests for target in own)
-            judges.append(Judge(Location.parse(text), releases, revocations, shipped or {}, is_by_tag))
+            is_by_tag = all(target.tags_start_requests for target in location_targets)
+            judges.append(Judge(Location.parse(location), releases, revocations, shipped or {}, is_by_tag))
+
         rows, location_findings = self._check_locations(judges, listings)
         findings = list(dict.fromkeys(findings + location_findings))
-        findings.sort(key=lambda found: (found.severity.rank, found.is_removed))
+        findings.sort(key=lambda finding: (finding.severity.rank, finding.is_removed))
         return Report(locations=list(targets), rows=rows, findings=findings, shipped=shipped)
 
     def _read(self, locations: Collection[str]) -> dict[str, Listing]:
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
-            return dict(zip(locations, pool.map(self._read_one, map(Location.parse, locations)), strict=True))
+            listings = pool.map(self._read_one, map(Location.parse, locations))
+            return dict(zip(locations, listings, strict=True))
 
     def _read_one(self, location: Location) -> Listing:
         known = self.ledger.load_sightings(location.text).values() if location.kind == "oci" else ()
@@ -110,17 +120,21 @@ class Monitor:
     def _check_locations(
         self, judges: list[Judge], listings: dict[str, Listing]
     ) -> tuple[list[Row], list[Finding]]:
+        with ThreadPoolExecutor(_MAX_THREADS) as pool:
+            checks = [
+                pool.submit(self._check_location, judge, listings[judge.location.text]) for judge in judges
+            ]
+
         rows = list[Row]()
         findings = list[Finding]()
-        with ThreadPoolExecutor(_MAX_THREADS) as pool:
-            checks = [pool.submit(self._check_location, own, listings[own.location.text]) for own in judges]
         for judge, check in zip(judges, checks, strict=True):
             try:
-                own_rows, own_findings = check.result()
+                location_rows, location_findings = check.result()
             except Exception as error:  # One location's failure must not hide the others' findings.
-                own_rows, own_findings = [], [_unreadable(judge.location, describe_error(error))]
-            rows += own_rows
-            findings += own_findings
+                findings.append(_unreadable(judge.location, describe_error(error)))
+            else:
+                rows += location_rows
+                findings += location_findings
         return rows, findings
 
     def _check_location(self, judge: Judge, listing: Listing) -> tuple[list[Row], list[Finding]]:
@@ -131,35 +145,55 @@ class Monitor:
         sightings = merge(known, judge.without_ordinary_branches(listing, known), at=at)
         failures = list(hash_items(self._fetcher, judge, sightings))
         rows = [row for row in judge.judge_all(sightings) if row.status is not Status.IGNORED]
-        storable = (row.seen for row in rows if len(known) <= MAX_ITEMS or row.seen.item.key in known)
-        self.ledger.save_sightings(location.text, (own for own in storable if known.get(own.item.key) != own))
+        self._save_changes(location, rows, known)
 
-        errors = [listing.error] if listing.error else []
-        errors += [f"a download failed: {describe_error(failures[0])}"] if failures else []
+        errors = []
+        if listing.error:
+            errors.append(listing.error)
+        if failures:
+            errors.append(f"a download failed: {describe_error(failures[0])}")
+
         findings = [_unreadable(location, error) for error in errors]
         if len(sightings) > MAX_ITEMS:
             findings.append(Finding(Severity.CRITICAL, f"{location} has had more than {MAX_ITEMS:,} items."))
         findings += _item_findings(judge, rows)
-        warnings = () if errors else delivery_warnings(judge, rows, at=at)
-        return rows, findings + [Finding(Severity.WARNING, text) for text in warnings]
+        if not errors:
+            findings += [Finding(Severity.WARNING, text) for text in delivery_warnings(judge, rows, at=at)]
+        return rows, findings
+
+    def _save_changes(self, location: Location, rows: Sequence[Row], known: Sightings) -> None:
+        """Save the sightings that changed. A location that already has too many items gets no new ones."""
+        has_room = len(known) <= MAX_ITEMS
+        storable = (row.seen for row in rows if has_room or row.seen.item.key in known)
+        changed = (seen for seen in storable if known.get(seen.item.key) != seen)
+        self.ledger.save_sightings(location.text, changed)
 
 
 def _unreadable(location: Location, error: str) -> Finding:
     return cannot_tell(f"Cannot tell what {location} serves: {error}.")
 
 
+def _exposed_version_finding(row: Row) -> Finding:
+    text = f"{row.reason}, and npm can still select it, because the good versions near it are withdrawn."
+    advice = "Have the registry remove it, undo the other deprecation, or publish a patch release."
+    message = f"{subject_of(row, for_message=True)} {text}"
+    return Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)
+
+
 def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
-    by_name = defaultdict[str, list[Row]](list)
-    for row in (row for row in rows if row.is_acceptable or row.is_held):
-        by_name[row.seen.item.name].append(row)
+    if judge.location.kind == "npm":
+        for row in exposed_versions(rows):
+            yield _exposed_version_finding(row)
+
     served = {row.seen.item.name for row in rows if row.seen.is_served}
-    for row in exposed_versions(rows) if judge.location.kind == "npm" else ():
-        text = f"{row.reason}, and npm can still select it, because the good versions near it are withdrawn."
-        advice = "Have the registry remove it, undo the other deprecation, or publish a patch release."
-        message = f"{subject_of(row, for_message=True)} {text}"
-        yield Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)
+    by_name = defaultdict[str, list[Row]](list)
+    for row in rows:
+        if row.is_acceptable or row.is_held:
+            by_name[row.seen.item.name].append(row)
+
     # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
-    for row in sorted(rows, key=lambda row: row.reason != NOT_APPROVED)[::-1]:
+    least_urgent_first = sorted(rows, key=lambda row: row.reason != NOT_APPROVED)
+    for row in reversed(least_urgent_first):
         if problem := find_problem(row, by_name[row.seen.item.name], served):
             severity, predicate = problem
             yield Finding(
@@ -185,8 +219,11 @@ def read_monitor_settings(context: AgentContext) -> MonitorSettings:
     with reading_settings(context.settings_file, "monitor") as fields:
         fields.require_known("heartbeat", "interval_seconds", "token_files")
         files = fields.object("token_files") if "token_files" in fields else FieldReader({})
-        has_interval = "interval_seconds" in fields
-        interval = fields.integer("interval_seconds", at_least=1, at_most=3600) if has_interval else 60
+
+        interval = 60
+        if "interval_seconds" in fields:
+            interval = fields.integer("interval_seconds", at_least=1, at_most=3600)
+
         return MonitorSettings(
             heartbeat=fields.text("heartbeat") if "heartbeat" in fields else "",
             interval_seconds=interval,

@@ -4,7 +4,6 @@
 import sys
 from argparse import ArgumentParser
 from collections.abc import Sequence
-from itertools import zip_longest
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_home_option, home_option
@@ -31,9 +30,6 @@ The exit code is 3 for a critical finding, and 7 for an incomplete check."""
 
 MAX_SHOWN: Final = 20
 _DRAFT: Final = "shipped.txt"
-_ITEM_FIELDS: Final = (
-    "location name fingerprint status reason served first_seen release request approved_at approvers late"
-)
 
 
 class Options(AgentOptions, YesOption):
@@ -55,12 +51,14 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     if options.json and options.accept:
         raise UserFacingError("usage.arguments", "--accept has no JSON output", "Omit --json.")
+
     with open_agent_context(options) as context:
         report = open_monitor(context).check(context)
+
     screen = Screen(sys.stdout)
     if options.accept:
         return _accept(report, options.label, screen, yes=options.yes)
-    critical = report.having(Severity.CRITICAL)
+
     unknown = report.having(Severity.UNKNOWN)
     if options.json:
         findings = plain(report.findings)
@@ -73,35 +71,60 @@ def run(options: Options) -> int:
             screen.line()
             screen.command("If these items are legitimate:", f"{accept} --label kept")
             screen.command("To acknowledge them as an incident:", f"{accept} --label bad")
-    return ExitCode.REFUSED if critical else ExitCode.CANNOT_TELL if unknown else ExitCode.DONE
+
+    if report.having(Severity.CRITICAL):
+        return ExitCode.REFUSED
+    if unknown:
+        return ExitCode.CANNOT_TELL
+    return ExitCode.DONE
 
 
 def _item_fields(row: Row) -> dict[str, object]:
     """Describe an item and its approval for ``--json``."""
-    seen = row.seen
     item = row.seen.item
-    ceremony = row.release.ceremony if row.release else None
-    served = "no" if not seen.is_served else "withdrawn" if item.is_withdrawn else "yes"
-    values: list[object] = [row.location.text, *item.key, row.status, row.reason, served, seen.since]
-    if row.release and ceremony:
-        decisions = (own.decision for own in ceremony.decisions)
-        approvers = tuple(decision.signer for decision in decisions if isinstance(decision, Approval))
-        approved_at = row.release.approved_at
-        values += [ceremony.release, ceremony.request.digest, approved_at, approvers, row.is_late]
-    return dict(zip_longest(_ITEM_FIELDS.split(), values))
+    if not row.seen.is_served:
+        served = "no"
+    elif item.is_withdrawn:
+        served = "withdrawn"
+    else:
+        served = "yes"
+
+    fields: dict[str, object] = {
+        "location": row.location.text,
+        "name": item.name,
+        "fingerprint": item.fingerprint,
+        "status": row.status,
+        "reason": row.reason,
+        "served": served,
+        "first_seen": row.seen.since,
+    }
+    if row.release is None:
+        return fields | dict.fromkeys(("release", "request", "approved_at", "approvers", "late"))
+
+    ceremony = row.release.ceremony
+    decisions = (signed.decision for signed in ceremony.decisions)
+    return fields | {
+        "release": ceremony.release,
+        "request": ceremony.request.digest,
+        "approved_at": row.release.approved_at,
+        "approvers": tuple(decision.signer for decision in decisions if isinstance(decision, Approval)),
+        "late": row.is_late,
+    }
 
 
 def _draw(report: Report, screen: Screen) -> None:
     critical = report.having(Severity.CRITICAL)
-    unknown = report.having(Severity.UNKNOWN)
     places = count_text(len(report.locations), "location")
     if critical:
         headline = f"The monitor has {count_text(len(critical), 'critical finding')} for {places}."
-    elif unknown:
+        screen.say(Severity.CRITICAL, headline)
+    elif report.having(Severity.UNKNOWN):
         headline = "Cannot tell whether everything was approved, because the check is incomplete."
+        screen.say(Severity.UNKNOWN, headline)
     else:
         headline = f"Nothing unexpected is among the {count_text(len(report.rows), 'item')} at {places}."
-    screen.say(Severity.CRITICAL if critical else Severity.UNKNOWN if unknown else Severity.FACT, headline)
+        screen.say(Severity.FACT, headline)
+
     for severity in (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.FACT):
         _draw_findings(report.having(severity), screen)
 
@@ -118,24 +141,30 @@ def _draw_findings(findings: Sequence[Finding], screen: Screen) -> None:
 def _accept(report: Report, label: Label, screen: Screen, *, yes: bool) -> int:
     """Draft a list that adds the unapproved items. It has no effect until the administrators sign it."""
     unknown = report.having(Severity.UNKNOWN)
-    if report.shipped is None or (unknown and not report.having(Severity.CRITICAL)):
+    is_inconclusive = bool(unknown) and not report.having(Severity.CRITICAL)
+    if report.shipped is None or is_inconclusive:
         screen.say(Severity.UNKNOWN, "Nothing was written, because the check is incomplete.")
         _draw_findings(unknown, screen)
         return ExitCode.CANNOT_TELL
+
     shipped = dict(report.shipped)
-    new = [row for row in report.rows if row.status is Status.UNAPPROVED]
-    screen.say(Severity.FACT, f"{_DRAFT} needs {count_text(len(new), 'new line')}.")
-    for row in new:
+    unapproved = [row for row in report.rows if row.status is Status.UNAPPROVED]
+    screen.say(Severity.FACT, f"{_DRAFT} needs {count_text(len(unapproved), 'new line')}.")
+    for row in unapproved:
         shipped[(row.location.text, *row.seen.item.key)] = label
-        screen.item(f"{label:4}", subject_of(row) + ("" if row.seen.is_served else " (not served)"))
+        note = "" if row.seen.is_served else " (not served)"
+        screen.item(f"{label:4}", subject_of(row) + note)
     _draw_findings(unknown, screen)
-    if new:
+
+    if unapproved:
         screen.line()
         screen.line('"kept" allows an item to be served, and "bad" marks an incident. Use --label to choose.')
         if not (yes or is_confirmed(f"write {_DRAFT}")):
             advice = "To write the file, run the command again."
             raise UserFacingError("prompt.declined", "Canceled. Nothing was written", advice)
+
         replace_file(_DRAFT, write_shipped(shipped))
         propose = f"quorumseal policy edit --shipped {_DRAFT}"
         screen.command("Wrote the draft. An administrator proposes it with:", propose)
+
     return ExitCode.CANNOT_TELL if unknown else ExitCode.DONE

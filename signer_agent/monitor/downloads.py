@@ -27,25 +27,35 @@ def hash_items(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> Iterator
     opened = dict[str, Item]()
     for key, seen in sightings.items():
         item = seen.item
-        is_unchecked = item.problem == NOT_UNPACKED and judge.has_approved(item.sha256)
-        is_due = is_unchecked if item.sha256 else judge.releases_named_by(item)
-        if not (seen.is_served and item.url and is_due):
+        if not seen.is_served or not _needs_download(item, judge):
             continue
+
         try:
             # A dist-tag has the same fingerprint as its version, so their tarball is downloaded once.
             if item.fingerprint not in opened:
                 data = fetcher.get(item.url, _HEADERS, deadline=deadline, max_bytes=MAX_DOWNLOAD_BYTES).body
                 opened[item.fingerprint] = _open_item(item, data, judge)
             same = opened[item.fingerprint]
-            sightings[key] = replace(seen, item=replace(item, sha256=same.sha256, problem=same.problem))
+            hashed_item = replace(item, sha256=same.sha256, problem=same.problem)
+            sightings[key] = replace(seen, item=hashed_item)
         except Exception as error:  # The URL is as untrusted as the response.
             yield error
+
+
+def _needs_download(item: Item, judge: Judge) -> bool:
+    if not item.url:
+        return False
+    if item.sha256:
+        # The bytes may have been approved after they were first downloaded.
+        return item.problem == NOT_UNPACKED and judge.has_approved(item.sha256)
+    return bool(judge.releases_named_by(item))
 
 
 def _open_item(item: Item, data: bytes, judge: Judge) -> Item:
     sha256 = hashlib.sha256(data).hexdigest()
     if judge.has_approved(sha256):
         return replace(item, sha256=sha256, problem=find_difference(item, data))
+
     # A login page or a damaged download must not be permanently recorded as the version's content.
     if is_other_tarball(item, data):
         raise CannotTellError("the tarball does not match the registry's own digest")

@@ -62,23 +62,34 @@ class Fetcher:
 
     def note_retry_time(self, host: str, response: HttpResponse) -> None:
         """Obey the ``Retry-After`` header of an error response, for at most an hour."""
-        if response.status >= HTTPStatus.BAD_REQUEST and (text := response.headers.get("retry-after")):
-            with suppress(ValueError, OverflowError):
-                wait = int(text) if text.isdigit() else parsedate_to_datetime(text).timestamp() - time.time()
-                self._retry_at[host] = time.monotonic() + min(wait, _MAX_RETRY_SECONDS)
+        retry_after = response.headers.get("retry-after")
+        if response.status < HTTPStatus.BAD_REQUEST or not retry_after:
+            return
+
+        with suppress(ValueError, OverflowError):
+            seconds: float
+            if retry_after.isdigit():
+                seconds = int(retry_after)
+            else:
+                seconds = parsedate_to_datetime(retry_after).timestamp() - time.time()
+            self._retry_at[host] = time.monotonic() + min(seconds, _MAX_RETRY_SECONDS)
 
     def get_listing(self, url: str, accept: str, *, deadline: float) -> HttpResponse:
         """Return a decompressed response, which is the previous one if the server says nothing changed."""
         cached = self._cache.get(url)
         headers = {"Accept": accept, "Accept-Encoding": "gzip"}
-        headers |= {"If-None-Match": cached.headers["etag"]} if cached else {}
+        if cached:
+            headers["If-None-Match"] = cached.headers["etag"]
+
         response = self.get(url, headers, deadline=deadline, max_bytes=MAX_LISTING_BYTES)
         if cached and response.status == HTTPStatus.NOT_MODIFIED:
             response = cached
         elif "etag" in response.headers:
             self._cache[url] = response
+
         if response.headers.get("content-encoding") != "gzip":
             return response
+
         decompressor = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
         body = decompressor.decompress(response.body, MAX_LISTING_BYTES)
         if not decompressor.eof or decompressor.unused_data:
@@ -92,26 +103,35 @@ class Fetcher:
             check = partial(check_address, url, prefixes=self.prefixes)
             check(None)
             self.check_retry_time(address.authority)
-            sent = {"User-Agent": "quorumseal-monitor", **headers}
-            if not redirects and address.authority in self._authorizations:
-                sent["Authorization"] = self._authorizations[address.authority]
-            if (seconds := deadline - time.monotonic()) <= 0:  # A fast server could send pages forever.
+
+            sent_headers = {"User-Agent": "quorumseal-monitor", **headers}
+            if redirects == 0 and address.authority in self._authorizations:
+                sent_headers["Authorization"] = self._authorizations[address.authority]
+
+            seconds = deadline - time.monotonic()
+            if seconds <= 0:  # A fast server could send pages forever.
                 raise CannotTellError("there was not enough time to read everything")
             client = HttpClient(seconds=seconds, check_address=check)
-            response = client.call("GET", address, sent, max_bytes=max_bytes)
+            response = client.call("GET", address, sent_headers, max_bytes=max_bytes)
             self.note_retry_time(address.authority, response)
-            is_unchanged = response.status == HTTPStatus.NOT_MODIFIED and "If-None-Match" in sent
+
+            is_unchanged = response.status == HTTPStatus.NOT_MODIFIED and "If-None-Match" in sent_headers
             if response.status == HTTPStatus.OK or is_unchanged:
                 return response
             if response.status not in REDIRECTS:
                 raise CannotTellError(f"the server responded with HTTP status {response.status}")
             url = urljoin(url, response.headers.get("location", ""))
+
         raise CannotTellError("the server redirected too many times")
 
 
 def _read_authorization(path: Path) -> str:
     token = read_bytes(str(path), 1 << 14).strip()
-    if not (token.isascii() and token.decode().isprintable() and token):
+    is_printable = token.isascii() and token.decode().isprintable()
+    if not token or not is_printable:
         reason = f"The token file {path} must contain one line of ASCII text"
         raise UserFacingError("usage.settings", reason, "Write a read-only token or USER:PASSWORD into it.")
-    return f"Basic {b64encode(token).decode()}" if b":" in token else f"Bearer {token.decode()}"
+
+    if b":" in token:
+        return f"Basic {b64encode(token).decode()}"
+    return f"Bearer {token.decode()}"

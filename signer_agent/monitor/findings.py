@@ -111,25 +111,26 @@ class Judge:
         self.releases = sorted(releases, key=lambda release: _version_numbers(release.version))
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
         self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
+
         self._listed_names = set[str]()
         self._kept_names = set[str]()
         self._bad_names = defaultdict[str, list[str]](list)
-        for (listed, name, fingerprint), label in shipped.items():
-            if listed == location.text:
-                self._listed_names.add(name)
-                if label is Label.KEPT:
-                    self._kept_names.add(name)
-                else:
-                    self._bad_names[fingerprint].append(name)
+        for (listed_location, name, fingerprint), label in shipped.items():
+            if listed_location != location.text:
+                continue
+            self._listed_names.add(name)
+            if label is Label.KEPT:
+                self._kept_names.add(name)
+            else:
+                self._bad_names[fingerprint].append(name)
+
         self._by_hash = defaultdict[str, list[Release]](list)
         self._by_version = defaultdict[str, list[Release]](list)
         self._by_prefix = defaultdict[str, list[Release]](list)
         for release in self.releases:
             self._by_version[release.version].append(release)
-            version = release.version.removeprefix("v")
-            for own in {version, version.replace("+", "_")}:
-                for prefix in (f"{own}-", *accumulate(own.split("."), "{}.{}".format)):
-                    self._by_prefix[prefix].append(release)
+            for prefix in _tag_prefixes(release.version):
+                self._by_prefix[prefix].append(release)
             for sha256 in release.artifacts:
                 self._by_hash[sha256].append(release)
 
@@ -146,9 +147,13 @@ class Judge:
             return self._by_version.get(item.version, [])
         if not re.search(r"\d", item.version):
             return self.releases if item.version else []
+
         tag = item.version.removeprefix("v")[:_MAX_TAG_CHARS]
-        prefixes = (tag, *(tag[: dash.end()] for dash in re.finditer("-", tag)))
-        return next((self._by_prefix[prefix] for prefix in prefixes if prefix in self._by_prefix), [])
+        up_to_dashes = [tag[: dash.end()] for dash in re.finditer("-", tag)]
+        for prefix in (tag, *up_to_dashes):
+            if prefix in self._by_prefix:
+                return self._by_prefix[prefix]
+        return []
 
     def without_ordinary_branches(self, listing: Listing, known: Sightings) -> Listing:
         """Drop the Git branches that cannot pass as a tag.
@@ -159,11 +164,12 @@ class Judge:
         tags = self._kept_names | {item.name for item in listing.items}
         tags |= {seen.item.name for seen in known.values() if self.has_approved(seen.item.sha256)}
         tags |= {f"{prefix}{version}" for version in self._by_version for prefix in ("", "v")}
-        items = (
-            item
-            for item in listing.items
-            if item.tag in tags or re.fullmatch(r"v?\d+(\.\d+)*", item.tag) or not item.is_branch
-        )
+
+        items = []
+        for item in listing.items:
+            can_pass_as_tag = item.tag in tags or re.fullmatch(r"v?\d+(\.\d+)*", item.tag)
+            if can_pass_as_tag or not item.is_branch:
+                items.append(item)
         return replace(listing, items=tuple(items))
 
     def _is_bound(self, item: Item, release: Release) -> bool:
@@ -179,11 +185,13 @@ class Judge:
         A name that did not fit the release condemns only itself, because an attacker can tag good bytes.
         """
         for name in self._bad_names.get(item.fingerprint, ()):
+            if name == item.version:
+                return True
+            if not re.search(r"\d", name):
+                continue
+
             listed = replace(item, name=name, version=name)
-            is_fitting = re.search(r"\d", name) and any(
-                self._is_bound(listed, own) for own in bound if item.sha256 in own.artifacts
-            )
-            if is_fitting or name == item.version:
+            if any(self._is_bound(listed, release) for release in bound if item.sha256 in release.artifacts):
                 return True
         return False
 
@@ -191,51 +199,100 @@ class Judge:
         """Return the conclusion about an item. ``was_approved`` refers to earlier items of this name."""
         item = seen.item
         label = self._shipped.get((self.location.text, *item.key))
-        same_bytes = self._by_hash.get(item.sha256, [])
-        bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
+        bound = self._bound_releases(item)
+        is_late = _was_served_before_approval(seen, bound)
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
-            is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
             return Row(self.location, seen, status, release, reason, is_late)
 
+        # 1. The label "bad" overrides any approval.
         if label is Label.BAD or self._is_bad_under_another_name(item, bound):
             return row(Status.INVALID, reason="is listed as bad")
-        if valid := next((release for release in bound if release.is_valid), None):
-            return row(Status.APPROVED, valid)
+
+        # 2. An item that belongs to releases needs one of them to be valid.
+        for release in bound:
+            if release.is_valid:
+                return row(Status.APPROVED, release)
         if bound:
             return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
+
+        # 3. The label "kept" stands in for an approval, but does not override a revocation.
         if label is Label.KEPT:
-            is_revoked = item.sha256 in self._revoked_hashes or version_of(item) in self._revoked_versions
-            return row(Status.INVALID, reason="was revoked or is on hold") if is_revoked else row(Status.KEPT)
-        if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
+            if item.sha256 in self._revoked_hashes or version_of(item) in self._revoked_versions:
+                return row(Status.INVALID, reason="was revoked or is on hold")
+            return row(Status.KEPT)
+
+        # 4. Anything else is unapproved, unless it is too early to say.
+        if self._awaits_download(seen):
             return row(Status.UNKNOWN)
         is_new_name = not was_approved and item.name not in self._listed_names
-        is_new_tag = is_new_name and item.name == item.tag
-        if self._tags_start_requests and is_new_tag and not self.releases_named_by(item):
+        if is_new_name and self._may_start_request(item):
             return row(Status.IGNORED)
-        if same_bytes:
+        return row(Status.UNAPPROVED, reason=self._explain_unapproved(item, is_new_name=is_new_name))
+
+    def _bound_releases(self, item: Item) -> list[Release]:
+        """Return the releases, valid or not, that have an item's bytes and fit its name."""
+        if item.problem:
+            return []
+        same_bytes = self._by_hash.get(item.sha256, [])
+        return [release for release in same_bytes if self._is_bound(item, release)]
+
+    def _awaits_download(self, seen: Sighting) -> bool:
+        """Return whether an item has an approved version, but its bytes are not known yet."""
+        item = seen.item
+        if not seen.is_served or not item.url:
+            return False
+        if item.sha256 or item.problem:
+            return False
+        return bool(self.releases_named_by(item))
+
+    def _may_start_request(self, item: Item) -> bool:
+        """Return whether an item is a tag that may be pushed before its release is approved."""
+        is_tag = item.name == item.tag
+        return self._tags_start_requests and is_tag and not self.releases_named_by(item)
+
+    def _explain_unapproved(self, item: Item, *, is_new_name: bool) -> str:
+        if same_bytes := self._by_hash.get(item.sha256):
             problem = item.problem or f"its name does not fit {same_bytes[0].ceremony.release}"
-            reason = f"has approved bytes, but {problem}"
-        elif is_new_name:
-            reason = f"is unreadable: {item.problem}" if item.problem and not item.sha256 else NOT_APPROVED
-        else:
-            reason = "was moved to unapproved content" if item.tag else "was replaced with unapproved content"
-        return row(Status.UNAPPROVED, reason=reason)
+            return f"has approved bytes, but {problem}"
+        if not is_new_name:
+            return "was moved to unapproved content" if item.tag else "was replaced with unapproved content"
+        if item.problem and not item.sha256:
+            return f"is unreadable: {item.problem}"
+        return NOT_APPROVED
 
     def judge_all(self, sightings: Sightings) -> list[Row]:
         """Return the rows for all items, in the order in which the monitor first saw them."""
         rows = []
         good_names = set[str]()
         for seen in sorted(sightings.values(), key=lambda seen: (seen.since, seen.item.name)):
-            rows.append(row := self._judge(seen, was_approved=seen.item.name in good_names))
-            good_names |= {seen.item.name} if row.release else set()
+            row = self._judge(seen, was_approved=seen.item.name in good_names)
+            rows.append(row)
+            if row.release:
+                good_names.add(seen.item.name)
         return rows
+
+
+def _tag_prefixes(version: str) -> Iterator[str]:
+    """Yield how the tags of a version can start: ``1.2.3-``, ``1``, ``1.2``, and ``1.2.3``, for example."""
+    version = version.removeprefix("v")
+    for spelling in {version, version.replace("+", "_")}:
+        yield f"{spelling}-"
+        yield from accumulate(spelling.split("."), "{}.{}".format)
+
+
+def _was_served_before_approval(seen: Sighting, releases: Sequence[Release]) -> bool:
+    if not releases:
+        return False
+    return all(seen.since + _CLOCK_TOLERANCE < release.approved_at for release in releases)
 
 
 def version_of(item: Item) -> str:
     """Return the version that an item's tag or file name states, without a leading ``v``."""
-    found = re.search(r"-(\d[^-]*)(-.*\.whl|\.tar\.gz|\.zip)$", item.name)
-    return (item.version or (found[1] if found else "")).removeprefix("v")
+    if item.version:
+        return item.version.removeprefix("v")
+    in_file_name = re.search(r"-(\d[^-]*)(-.*\.whl|\.tar\.gz|\.zip)$", item.name)
+    return in_file_name[1] if in_file_name else ""
 
 
 def subject_of(row: Row, *, for_message: bool = False) -> str:
@@ -247,10 +304,15 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     name = item.tag if 0 < len(item.tag) <= len(item.name) else item.name  # A long name has been shortened.
     if for_message and not _PLAIN_NAME.fullmatch(name):
         return f"An item at {row.location}"
+
     if item.is_branch:
         kind = "branch"
+    elif item.tag:
+        kind = "tag"
+    elif item.name == item.version:
+        kind = "version"
     else:
-        kind = "tag" if item.tag else "version" if item.name == item.version else "file"
+        kind = "file"
     return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
 
 
@@ -262,26 +324,48 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
     seen = row.seen
     item = row.seen.item
     is_available = seen.is_served and not item.is_withdrawn
+
     if row.status is Status.UNAPPROVED:
-        if item.fingerprint == REMOVED:
-            return Severity.CRITICAL, "was published and removed before it could be checked."
-        return (
-            Severity.CRITICAL,
-            f"{row.reason}.{'' if seen.is_served else ' That content is no longer served.'}",
-        )
+        return Severity.CRITICAL, _describe_unapproved(row)
     if row.status is Status.INVALID and is_available:
         return Severity.CRITICAL, f"{row.reason}, but is still served."
     if not row.is_acceptable:
         return None
+
+    if rollback := _describe_rollback(row, same_name):
+        return Severity.CRITICAL, rollback
+
+    has_disappeared = seen.was_available and not is_available
+    if not has_disappeared or item.is_dist_tag:
+        return None
+    if seen.is_served:
+        return Severity.WARNING, "was yanked or deprecated."
+    if item.name in served:
+        return None  # The item that replaced it has its own row.
+    return Severity.WARNING, "was removed."
+
+
+def _describe_unapproved(row: Row) -> str:
+    if row.seen.item.fingerprint == REMOVED:
+        return "was published and removed before it could be checked."
+    if row.seen.is_served:
+        return f"{row.reason}."
+    return f"{row.reason}. That content is no longer served."
+
+
+def _describe_rollback(row: Row, same_name: Sequence[Row]) -> str | None:
+    """Return the end of a sentence about a served tag, if it once pointed to something newer."""
+    if not row.seen.item.tag or not row.seen.is_served:
+        return None
+    newer = [other for other in same_name if _is_newer(other, row)]
+    if not newer:
+        return None
+
     # A hold does not excuse a rollback, because one stolen laptop may be enough to put a release on hold.
-    if item.tag and seen.is_served and (newer := [other for other in same_name if _is_newer(other, row)]):
-        is_held = all(other.is_held for other in newer)
-        reason = " The later release is on hold, but is not revoked." if is_held else ""
-        return Severity.CRITICAL, f"was moved back to an earlier release.{reason}"
-    is_replaced = not seen.is_served and item.name in served
-    if seen.was_available and not (is_available or is_replaced or item.is_dist_tag):
-        return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
-    return None
+    text = "was moved back to an earlier release."
+    if all(other.is_held for other in newer):
+        text += " The later release is on hold, but is not revoked."
+    return text
 
 
 def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
@@ -292,14 +376,21 @@ def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
     """
     ranges = defaultdict[tuple[int, ...], list[Row]](list)
     for row in rows:
-        if not row.seen.item.tag and "-" not in row.seen.item.version:
-            for length in (1, 2):
-                ranges[tuple(_numbers_of(row)[:length])].append(row)
+        is_prerelease = "-" in row.seen.item.version
+        if row.seen.item.tag or is_prerelease:
+            continue
+        numbers = tuple(_numbers_of(row))
+        ranges[numbers[:1]].append(row)  # ^1.0.0 keeps the major version.
+        ranges[numbers[:2]].append(row)  # ~1.0.0 also keeps the minor version.
+
     for in_range in ranges.values():
-        served = (row for row in in_range if row.seen.is_served)
-        chosen = max(served, key=lambda row: (not row.seen.item.is_withdrawn, _numbers_of(row)), default=None)
-        had_good = any((row.is_acceptable or row.is_held) and row is not chosen for row in in_range)
-        if had_good and chosen and chosen.status is Status.INVALID and chosen.seen.item.is_withdrawn:
+        served = [row for row in in_range if row.seen.is_served]
+        if not served:
+            continue
+
+        chosen = max(served, key=lambda row: (not row.seen.item.is_withdrawn, _numbers_of(row)))
+        had_good = any(row.is_acceptable or row.is_held for row in in_range if row is not chosen)
+        if had_good and chosen.status is Status.INVALID and chosen.seen.item.is_withdrawn:
             yield chosen
 
 
@@ -313,36 +404,60 @@ def _is_newer(other: Row, row: Row) -> bool:
     A newer release was approved later and does not have a lower version number. Requiring both keeps a
     backport or a ratification from looking like a rollback.
     """
-    if other.release is None or row.release is None:
-        return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
     theirs = other.release
     ours = row.release
+    # An item without a release counts as older than every release.
+    if ours is None:
+        return theirs is not None or other.seen.since > row.seen.since
+    if theirs is None:
+        return False
+
     is_later = theirs.approved_at > ours.approved_at and theirs.version != ours.version
     return is_later and _version_numbers(theirs.version) >= _version_numbers(ours.version)
 
 
 def _version_numbers(version: str) -> list[int]:
     """Return the leading numbers of a version, for sorting."""
-    return [int(number) for number in re.findall(r"\d+", re.split(r"[^\d.]", version.removeprefix("v"))[0])]
+    numeric_part = re.split(r"[^\d.]", version.removeprefix("v"))[0]
+    return [int(number) for number in re.findall(r"\d+", numeric_part)]
 
 
 def delivery_warnings(judge: Judge, rows: Sequence[Row], *, at: datetime) -> Iterator[str]:
     """Yield a warning for each valid release whose receipts disagree with what the location has served."""
-    served = {row.seen.item.sha256 for row in rows}
-    outcomes = defaultdict[str, list[Receipt]](list)
+    receipts = defaultdict[str, list[Receipt]](list)
     for release in judge.releases:
-        receipts = release.ceremony.declarations(Receipt)
-        outcomes[release.ceremony.release] += [own for own in receipts if own.target == release.target.name]
-    for release in (release for release in judge.releases if release.is_valid and release.target.publisher):
+        for receipt in release.ceremony.declarations(Receipt):
+            if receipt.target == release.target.name:
+                receipts[release.ceremony.release].append(receipt)
+
+    served_hashes = {row.seen.item.sha256 for row in rows}
+    for release in judge.releases:
+        if not release.is_valid or not release.target.publisher:
+            continue
+
         name = release.ceremony.release
-        found = release.artifacts.keys() & served
-        receipts = outcomes[name]
-        expected = published_targets(settings_of(release.ceremony.policy), release.target.product)
-        has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)
-        if found and not has_started and any(target.name == release.target.name for target in expected):
+        served_artifacts = release.artifacts.keys() & served_hashes
+        if _awaits_publisher(release, receipts[name]) and served_artifacts:
             yield f"{name} reached {judge.location} without its publisher. Someone else may have credentials."
-        delivered = [own.signed_at for own in receipts if own.outcome is DeliveryOutcome.DELIVERED]
-        # The manifests of an image's platforms have no tags.
-        is_served = bool(found) if judge.location.kind == "oci" else len(found) == len(release.artifacts)
-        if delivered and not is_served and delivered[-1] + MAX_DELIVERY_DELAY < at:
+
+        if judge.location.kind == "oci":
+            is_served = bool(served_artifacts)  # The manifests of an image's platforms have no tags.
+        else:
+            is_served = len(served_artifacts) == len(release.artifacts)
+        if not is_served and _was_delivered_long_ago(receipts[name], at=at):
             yield f"{name} was delivered over an hour ago, but {judge.location} does not serve all of it."
+
+
+def _awaits_publisher(release: Release, receipts: Sequence[Receipt]) -> bool:
+    """Return whether a release's policy expects a publisher to deliver it, and none has started to."""
+    expected = published_targets(settings_of(release.ceremony.policy), release.target.product)
+    is_expected = any(target.name == release.target.name for target in expected)
+    has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)
+    return is_expected and not has_started
+
+
+def _was_delivered_long_ago(receipts: Sequence[Receipt], *, at: datetime) -> bool:
+    delivered = [receipt for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED]
+    if not delivered:
+        return False
+    return delivered[-1].signed_at + MAX_DELIVERY_DELAY < at

@@ -39,15 +39,17 @@ Sightings: TypeAlias = dict[tuple[str, str], Sighting]
 
 def merge(known: Sightings, listing: Listing, *, at: datetime) -> Sightings:
     """Add a listing to the earlier sightings. An incomplete one says nothing about names that it lacks."""
-    listed = {item.name for item in listing.items}
-    merged = {
-        key: old if listing.error and old.item.name not in listed else replace(old, is_served=False)
-        for key, old in known.items()
-    }
-    names = {name for name, fingerprint in known if fingerprint != REMOVED}
+    # An earlier item is no longer served, unless the second loop finds it in the listing.
+    listed_names = {item.name for item in listing.items}
+    merged = dict(known)
+    for key, old in known.items():
+        if not listing.error or old.item.name in listed_names:
+            merged[key] = replace(old, is_served=False)
+
+    seen_names = {name for name, fingerprint in known if fingerprint != REMOVED}
     # If an item is listed twice, it counts as withdrawn only if both entries say so.
     for item in sorted(listing.items, key=lambda item: not item.is_withdrawn):
-        if item.fingerprint == REMOVED and item.name in names:
+        if item.fingerprint == REMOVED and item.name in seen_names:
             continue  # The monitor saw this version before its removal, and judges what it saw then.
         old = known.get(item.key) or Sighting(item=item, since=at)
         merged[item.key] = replace(
@@ -84,7 +86,7 @@ class Ledger:
     def save(self, topic: str, values: Mapping[str, str]) -> None:
         """Add or replace values. Nothing is ever deleted, so concurrent checks cannot lose an item."""
         with self._open() as database:
-            rows = ((topic, *pair) for pair in values.items())
+            rows = ((topic, key, value) for key, value in values.items())
             database.executemany("INSERT OR REPLACE INTO entries VALUES (?, ?, ?)", rows)
 
     def load_sightings(self, location: str) -> Sightings:
@@ -96,5 +98,6 @@ class Ledger:
 
     def save_sightings(self, location: str, sightings: Iterable[Sighting]) -> None:
         """Add or update sightings."""
-        if values := {" ".join(seen.item.key): msgspec.json.encode(seen).decode() for seen in sightings}:
+        values = {" ".join(seen.item.key): msgspec.json.encode(seen).decode() for seen in sightings}
+        if values:
             self.save(location, values)

@@ -29,7 +29,8 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
     try:
         document = json.loads(data)
         versions = {
-            name: _read_version(name, own, registry_url) for name, own in document["versions"].items()
+            name: _read_version(name, manifest, registry_url)
+            for name, manifest in document["versions"].items()
         }
     except RecursionError:
         if b'"versions"' not in data:
@@ -41,6 +42,7 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
         yield Item(name=name, fingerprint=fingerprint_of(problem), version=name, problem=problem)
         raise CannotTellError(problem) from None
     yield from versions.values()
+
     for tag, version in document["dist-tags"].items():
         missing = Item(name="", fingerprint=fingerprint_of(version), problem="it points to no version")
         # npm installs whatever a dist-tag points to, even if that version is deprecated.
@@ -51,14 +53,20 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
             is_dist_tag=True,
             is_withdrawn=False,
         )
-    for version in document.get("time", {}).keys() - {*versions, "created", "modified", "unpublished"}:
+
+    removed_versions = document.get("time", {}).keys() - {*versions, "created", "modified", "unpublished"}
+    for version in removed_versions:
         yield Item(name=version, fingerprint=REMOVED, version=version, is_withdrawn=True)
 
 
 def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
     try:
-        dist, metadata = manifest["dist"], served_metadata(manifest, registry_url)
+        dist = manifest["dist"]
+        metadata = served_metadata(manifest, registry_url)
         hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
+        sha512 = _SHA512.match(str(metadata["digest"]))
+        hashes["sha512"] = sha512[0] if sha512 else ""
+
         source = None if dist.get("integrity") else [dist.get("shasum"), dist["tarball"]]
         return Item(
             name=version,
@@ -67,7 +75,7 @@ def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
             is_withdrawn=bool(manifest.get("deprecated")),
             # Each dist-tag copies these fields, so large values would let a flood of tags fill the disk.
             url=str(dist["tarball"])[:2000],
-            metadata=json.dumps(hashes | {"sha512": "".join(_SHA512.findall(str(metadata["digest"])))}),
+            metadata=json.dumps(hashes),
         )
     except (AttributeError, LookupError, TypeError, ValueError):  # One version must not hide the others.
         problem = "its metadata cannot be read"

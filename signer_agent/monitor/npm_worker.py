@@ -36,63 +36,112 @@ _GITHUB_REPOSITORY: Final = re.compile(
 """The spellings of a dependency on a GitHub repository, which ``npm publish`` rewrites."""
 
 
-def _rewrite_repository(found: re.Match[str]) -> str:
-    if found[1] or "git@" in found[0]:
-        return f"git+{found[1] or 'ssh://git@'}github.com/{found[2]}.git"
-    return f"github:{found[2]}"
+def _rewrite_repository(match: re.Match[str]) -> str:
+    https, repository = match.groups()
+    if https:
+        return f"git+https://github.com/{repository}.git"
+    if "git@" in match[0]:
+        return f"git+ssh://git@github.com/{repository}.git"
+    return f"github:{repository}"
+
+
+def _table(manifest: Any, name: str) -> Any:
+    return manifest.get(name) or {}
+
+
+def _published_dependencies(manifest: Any, table_name: str) -> dict[str, str]:
+    dependencies = _table(manifest, table_name)
+    return {name: _GITHUB_REPOSITORY.sub(_rewrite_repository, spec) for name, spec in dependencies.items()}
+
+
+def _published_programs(manifest: Any, files: Collection[str]) -> dict[str, str]:
+    """Return the paths of a package's programs by name, from ``bin`` or else from ``directories.bin``."""
+    programs = _table(manifest, "bin")
+    if isinstance(programs, str):
+        programs = {manifest["name"]: programs}
+    elif not programs:
+        if directory := _table(manifest, "directories").get("bin"):
+            prefix = posixpath.normpath(directory) + "/"
+            programs = {path: path for path in files if path.startswith(prefix) and "/." not in path}
+
+    return {posixpath.basename(name): path for name, path in programs.items()}
+
+
+def _bundled_names(manifest: Any) -> list[str]:
+    bundled = _table(manifest, "bundleDependencies") or _table(manifest, "bundledDependencies")
+    if bundled is True:
+        return list(_table(manifest, "dependencies"))
+    return list(bundled)
+
+
+def _published_scripts(manifest: Any, files: Collection[str]) -> dict[str, str]:
+    """Return a package's scripts, including the defaults that npm derives from its files."""
+    declared = _table(manifest, "scripts")
+    scripts = {name: _PROGRAM_DIRECTORY.sub("", script) for name, script in declared.items()}
+
+    defaults = {}
+    if "server.js" in files:
+        defaults["start"] = "node server.js"
+    if "preinstall" not in scripts and any(re.fullmatch(r"[^/]*\.gyp", path) for path in files):
+        defaults["install"] = "node-gyp rebuild"
+    return defaults | scripts
 
 
 def _published_forms(manifest: Any, files: Collection[str]) -> Iterator[dict[str, Any]]:
     """Yield an approved package.json, and then its fields as versions of ``npm publish`` rewrite them."""
+    programs = _published_programs(manifest, files)
+    bundled = _bundled_names(manifest)
+    dependencies = dict.fromkeys(bundled, "*") | _published_dependencies(manifest, "dependencies")
+    scripts = _published_scripts(manifest, files)
 
-    def table(name: str) -> Any:
-        return manifest.get(name) or {}
-
-    def rewritten(name: str) -> dict[str, str]:
-        return {key: _GITHUB_REPOSITORY.sub(_rewrite_repository, own) for key, own in table(name).items()}
-
-    programs = {manifest["name"]: table("bin")} if isinstance(table("bin"), str) else table("bin")
-    if not programs and (directory := table("directories").get("bin")):
-        prefix = posixpath.normpath(directory) + "/"
-        programs = {path: path for path in files if path.startswith(prefix) and "/." not in path}
-    programs = {posixpath.basename(name): path for name, path in programs.items()}
-    bundled = table("bundleDependencies") or table("bundledDependencies")
-    bundled = [*(table("dependencies") if bundled is True else bundled)]
-    dependencies = dict.fromkeys(bundled, "*") | rewritten("dependencies")
-    scripts = {name: _PROGRAM_DIRECTORY.sub("", script) for name, script in table("scripts").items()}
-    added = {"start": "node server.js"} if "server.js" in files else {}
-    if "preinstall" not in scripts and any(re.fullmatch(r"[^/]*\.gyp", path) for path in files):
-        added["install"] = "node-gyp rebuild"
     yield manifest
     yield manifest | {
         "version": manifest["version"].removeprefix("v").partition("+")[0],
         "bin": {name: posixpath.normpath(path) for name, path in programs.items()},
-        "scripts": added | scripts,
+        "scripts": scripts,
         "dependencies": dependencies,
-        "devDependencies": rewritten("devDependencies"),
+        "devDependencies": _published_dependencies(manifest, "devDependencies"),
         "bundleDependencies": bundled,
         "bundledDependencies": None,
     }
+
     # Older versions of npm left the paths of programs alone, and repeated the optional dependencies.
-    yield manifest | {"bin": programs, "dependencies": dependencies | rewritten("optionalDependencies")}
+    optional = _published_dependencies(manifest, "optionalDependencies")
+    yield manifest | {"bin": programs, "dependencies": dependencies | optional}
+
+
+def _read_expected_forms(tarball: bytes) -> list[Mapping[str, object]]:
+    """Return each form of the metadata that an honest registry may serve for a tarball."""
+    with tarfile.open(fileobj=io.BytesIO(tarball)) as archive:
+        files = {member.name.partition("/")[2]: member for member in archive if member.isfile()}
+        manifest = json.load(archive.extractfile(files["package.json"]) or io.BytesIO())
+
+    manifest["_hasShrinkwrap"] = "npm-shrinkwrap.json" in files
+    return [expected_metadata(form, tarball) for form in _published_forms(manifest, files)]
 
 
 def _describe_difference(served: Mapping[str, str], tarball: bytes) -> str:
     try:
-        with tarfile.open(fileobj=io.BytesIO(tarball)) as archive:
-            files = {member.name.partition("/")[2]: member for member in archive if member.isfile()}
-            manifest = json.load(archive.extractfile(files["package.json"]) or io.BytesIO())
-        manifest["_hasShrinkwrap"] = "npm-shrinkwrap.json" in files
-        forms = [expected_metadata(form, tarball) for form in _published_forms(manifest, files)]
+        forms = _read_expected_forms(tarball)
     except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
         return "its package.json cannot be read"
 
-    differing = [{name for name in form if fingerprint_of(form[name]) != served[name]} for form in forms]
+    fields_by_form = []
+    tables_by_form = []
+    for form in forms:
+        differing = {name for name, value in form.items() if fingerprint_of(value) != served[name]}
+        fields_by_form.append(differing)
+        tables_by_form.append({name for name in differing if "ependencies" in name})
+
+    wrong_in_every_form = set.intersection(*fields_by_form)
     # The dependency tables must all match one form. A mixture could, for example, drop both spellings of the
     # bundled dependencies, so that installers would fetch those packages from the registry.
-    tables = min(({name for name in names if "ependencies" in name} for names in differing), key=len)
-    fields = ", ".join(name for name in forms[0] if name in tables or all(name in own for own in differing))
-    return f"the registry's metadata differs from the tarball in: {fields}" if fields else ""
+    wrong_tables = min(tables_by_form, key=len)
+
+    wrong_fields = [name for name in forms[0] if name in wrong_tables or name in wrong_in_every_form]
+    if not wrong_fields:
+        return ""
+    return f"the registry's metadata differs from the tarball in: {', '.join(wrong_fields)}"
 
 
 def _compare(served: Mapping[str, str], tarball: bytes) -> bytes:

@@ -33,11 +33,14 @@ NO_SHIPPED_LIST: Final = Finding(
 
 def monitored_targets(state: LogState) -> dict[str, list[Target]]:
     """Return the targets that the monitor can read, by location. Several products can share a location."""
-    found = defaultdict[str, list[Target]](list)
-    for target in () if isinstance(state.settings, Unreadable) else state.settings.targets or ():
+    by_location = defaultdict[str, list[Target]](list)
+    if isinstance(state.settings, Unreadable):
+        return by_location
+
+    for target in state.settings.targets or ():
         if target.location and Location.parse(target.location).kind in KINDS:
-            found[target.location].append(target)
-    return found
+            by_location[target.location].append(target)
+    return by_location
 
 
 def log_findings(state: LogState, *, at: datetime) -> Iterator[Finding]:
@@ -45,17 +48,23 @@ def log_findings(state: LogState, *, at: datetime) -> Iterator[Finding]:
     if isinstance(state.settings, Unreadable):
         yield cannot_tell("This version of Quorumseal cannot read the policy's targets. Upgrade it.")
         return
-    if not (monitored := monitored_targets(state)):
+
+    monitored = monitored_targets(state)
+    if not monitored:
         yield cannot_tell("The policy has no target with a location that the monitor can read.")
     for target in state.settings.targets or ():
         if target.location and target.location not in monitored:
             text = f"The target {target.name} is not monitored, because its kind of location is unknown."
             yield Finding(Severity.FACT, text)
+
     if state.witness_state.at + MAX_LOG_AGE < at:
         text = "The log has had no entry for two days, so a revocation or a new target may be missing."
         yield cannot_tell(text)
-    for text, advice in (unconfirmed_texts(late) for late in state.lagging_publishers if late.due <= at):
-        yield Finding(Severity.CRITICAL, f"{text}.", advice=advice)
+
+    for lagging in state.lagging_publishers:
+        if lagging.due <= at:
+            text, advice = unconfirmed_texts(lagging)
+            yield Finding(Severity.CRITICAL, f"{text}.", advice=advice)
 
 
 def sync_finding(error: UserFacingError, state: LogState) -> Finding:
@@ -66,19 +75,23 @@ def sync_finding(error: UserFacingError, state: LogState) -> Finding:
 
 def load_shipped(context: AgentContext, state: LogState) -> ShippedList | None:
     """Return the list that the policy names. A verified copy is kept for outages of the coordinator."""
-    digest = None if isinstance(state.settings, Unreadable) else state.settings.shipped
-    if digest is None:
+    if isinstance(state.settings, Unreadable) or state.settings.shipped is None:
         return {}
+
+    digest = state.settings.shipped
     path = context.directory / f"shipped-{digest.removeprefix('sha256:')}.txt"
     try:
-        data = read_bytes(str(path), MAX_SHIPPED_BYTES) if path.exists() else None
-        if data is None or digest_of(data) != digest:
-            # The command and the service can run at the same time, and must not append to the same file.
-            with TemporaryDirectory(dir=context.directory) as directory:
-                draft = Path(directory, path.name)
-                context.download(digest, draft, max_bytes=MAX_SHIPPED_BYTES, seconds=MAX_COORDINATOR_SECONDS)
-                data = draft.read_bytes()
-                draft.replace(path)
+        if path.exists():
+            data = read_bytes(str(path), MAX_SHIPPED_BYTES)
+            if digest_of(data) == digest:
+                return read_shipped(data)
+
+        # The command and the service can run at the same time, and must not append to the same file.
+        with TemporaryDirectory(dir=context.directory) as directory:
+            draft = Path(directory, path.name)
+            context.download(digest, draft, max_bytes=MAX_SHIPPED_BYTES, seconds=MAX_COORDINATOR_SECONDS)
+            data = draft.read_bytes()
+            draft.replace(path)
         return read_shipped(data)
     except (QuorumsealError, OSError):
         return None

@@ -50,26 +50,31 @@ def read_location(location: Location, fetcher: Fetcher, known_tags: Sequence[str
                 raise CannotTellError("it lists too many items")
     except Exception as raised:  # A hostile response can make a parser raise almost any exception.
         error = describe_error(raised)
-    return Listing(items=tuple(items), error=error or ("" if items else "it lists nothing"))
+
+    if not items and not error:
+        error = "it lists nothing"
+    return Listing(items=tuple(items), error=error)
 
 
 def describe_error(error: Exception) -> str:
     """Return a clause that says why a request failed, without quoting the server."""
     if isinstance(error, UserFacingError):
         return f"{error.reason}. {error.next_step}".removesuffix(".")
-    is_known = isinstance(error, CannotTellError | HttpRequestError)
-    return str(error) if is_known else "the response does not have the expected format"
+    if isinstance(error, CannotTellError | HttpRequestError):
+        return str(error)
+    return "the response does not have the expected format"
 
 
 def _with_plain_name(item: Item) -> Item:
     """Escape and shorten a name so that ``shipped.txt`` can list it. Two names never get the same result."""
-    item = item if item.url.isascii() else replace(item, url=item.url.encode(errors="replace").decode())
+    if not item.url.isascii():
+        item = replace(item, url=item.url.encode(errors="replace").decode())
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
+
     prefix = "branch " if item.is_branch else ""
-    return replace(
-        item, name=f"{prefix}{ascii(item.name.removeprefix(prefix))[:100]} {fingerprint_of(item.name)}"
-    )
+    escaped = ascii(item.name.removeprefix(prefix))
+    return replace(item, name=f"{prefix}{escaped[:100]} {fingerprint_of(item.name)}")
 
 
 def _registry_url(location: Location) -> str:
@@ -85,14 +90,17 @@ def _registry_url(location: Location) -> str:
 def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
     if location.kind == "oci":
         return _read_image_tags(location, fetcher, known_tags)
+
     url = _registry_url(location)
-    get = partial(fetcher.get_listing, deadline=fetcher.wait_for_turn(urlsplit(url).hostname or ""))
+    deadline = fetcher.wait_for_turn(urlsplit(url).hostname or "")
+    get = partial(fetcher.get_listing, deadline=deadline)
     return _READERS[location.kind](location.name, url, get)
 
 
 def _read_npm(name: str, url: str, get: _Get) -> Iterator[Item]:
     # The query parameter bypasses the registry's cache, which would delay a finding by minutes.
-    return read_packument(get(f"{url}/{quote(name, safe='@')}?write=true", "application/json").body, url)
+    response = get(f"{url}/{quote(name, safe='@')}?write=true", "application/json")
+    return read_packument(response.body, url)
 
 
 class _IndexPage(HTMLParser):
@@ -103,35 +111,47 @@ class _IndexPage(HTMLParser):
         self.files: list[tuple[str, str, bool]] = []
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        if tag == "a" and (href := dict(attrs).get("href")):
-            link = urlsplit(href)
-            name = unquote(link.path.rpartition("/")[2])
-            sha256 = link.fragment.removeprefix("sha256=")
-            self.files.append((name, sha256, "data-yanked" in dict(attrs)))
+        attributes = dict(attrs)
+        href = attributes.get("href")
+        if tag != "a" or not href:
+            return
+
+        link = urlsplit(href)
+        name = unquote(link.path.rpartition("/")[2])
+        sha256 = link.fragment.removeprefix("sha256=")
+        self.files.append((name, sha256, "data-yanked" in attributes))
 
 
 def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
     accept = "application/vnd.pypi.simple.v1+json, text/html;q=0.1"
-    page = _IndexPage()
-    response = get(f"{url}/{re.sub(r'[-_.]+', '-', name).lower()}/", accept)
+    normalized_name = re.sub(r"[-_.]+", "-", name).lower()
+    response = get(f"{url}/{normalized_name}/", accept)
+
     if "json" in response.headers.get("content-type", ""):
-        files = json.loads(response.body)["files"]
-        page.files = [(own["filename"], own["hashes"].get("sha256", ""), own.get("yanked")) for own in files]
+        listed = json.loads(response.body)["files"]
+        files = [(file["filename"], file["hashes"].get("sha256", ""), file.get("yanked")) for file in listed]
     else:
+        page = _IndexPage()
         page.feed(response.body.decode(errors="replace"))
-    for file_name, sha256, is_yanked in page.files:
+        files = page.files
+
+    for file_name, sha256, is_yanked in files:
         yield Item(name=file_name, fingerprint=sha256, sha256=sha256, is_withdrawn=bool(is_yanked))
 
 
 def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
     """Read the list that ``git ls-remote`` prints. Running Git itself would bypass the fetcher's defenses."""
-    text = get(f"{url}/info/refs?service=git-upload-pack", "*/*").body.decode(errors="backslashreplace")
+    response = get(f"{url}/info/refs?service=git-upload-pack", "*/*")
+    text = response.body.decode(errors="backslashreplace")
     if not (text.startswith("001e# service=git-upload-pack\n") and text.endswith("0000")):
         raise CannotTellError("the response is not a list of Git references")
+
     # An annotated tag is followed by its commit, which has the same name with a suffix.
     commits = {(kind, name.removesuffix("^{}")): commit for commit, kind, name in _GIT_REF.findall(text)}
+
     # Tags go first, so that a flood of branches cannot push them past the limit on items.
-    for (kind, tag), commit in sorted(commits.items(), key=lambda pair: pair[0][0] != "tags"):
+    for kind, tag in sorted(commits, key=lambda reference: reference[0] != "tags"):
+        commit = commits[kind, tag]
         sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
         is_branch = kind == "heads"
         name = f"branch {tag}" if is_branch else tag
@@ -153,11 +173,16 @@ class _MonitoredRepository(Repository):
 
     def list_tags(self) -> list[str]:
         tags = list[str]()
-        pages = ["tags/list?n=1000"]
-        while pages and len(tags) <= MAX_ITEMS:
-            response = self._check_status(self._call("GET", pages.pop(), max_bytes=16 << 20), 200)
+        page = "tags/list?n=1000"
+        while len(tags) <= MAX_ITEMS:
+            response = self._call("GET", page, max_bytes=16 << 20)
+            self._check_status(response, 200)
             tags += json.loads(response.body)["tags"] or ()
-            pages += re.findall(r'<([^<>]+)>; *rel="?next', response.headers.get("link", ""))[:1]
+
+            next_link = re.search(r'<([^<>]+)>; *rel="?next', response.headers.get("link", ""))
+            if next_link is None:
+                break
+            page = next_link[1]
         return tags
 
     def read_tag(self, tag: str) -> Item | Exception:
@@ -183,11 +208,15 @@ def _read_image_tags(location: Location, fetcher: Fetcher, known_tags: Sequence[
     repository = _MonitoredRepository(location, fetcher)
     listed = repository.list_tags()
     wanted = {tag for tag in listed if not _SIGNATURE_TAG.fullmatch(tag)}
-    tags = [tag for tag in dict.fromkeys(("latest", *known_tags, *sorted(wanted, key=len))) if tag in wanted]
+    by_priority = dict.fromkeys(("latest", *known_tags, *sorted(wanted, key=len)))
+    tags = [tag for tag in by_priority if tag in wanted]
+
     with ThreadPoolExecutor(4) as pool:
         results = list(pool.map(repository.read_tag, tags))
     yield from (result for result in results if isinstance(result, Item))
-    if error := next((result for result in results if isinstance(result, Exception)), None):
-        raise error
+
+    for result in results:
+        if isinstance(result, Exception):
+            raise result
     if len(listed) > MAX_ITEMS:
         raise CannotTellError("it lists too many tags")

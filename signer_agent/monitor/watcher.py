@@ -33,6 +33,7 @@ from signer_agent.monitor.items import fingerprint_of
 
 REPEAT_INTERVAL: Final = timedelta(hours=1)
 MAX_INCOMPLETE_TIME: Final = timedelta(minutes=10)
+_TERMINAL: Final = ""
 _MAX_LISTED: Final = 10
 _RETRY_SECONDS: Final = 60.0
 _KINDS: Final = {
@@ -47,6 +48,7 @@ def serve(context: AgentContext, stop: threading.Event) -> None:
     """Run checks until ``stop`` is set, if ``agent.toml`` has a ``[monitor]`` table."""
     if "monitor" not in read_all_settings(context.settings_file):
         return
+
     while not stop.is_set():
         try:
             Watcher(context).run(stop)
@@ -63,10 +65,13 @@ class Watcher:
         self._context = context
         self._monitor = open_monitor(context)
         self._settings = read_monitor_settings(context)
-        self._channels: dict[str, Channel | None] = {"": None}
+
+        self._channels: dict[str, Channel | None] = {_TERMINAL: None}
         """The channels by name. The one without a name is the terminal."""
         with reading_settings(context.settings_file, "notifications") as fields:
-            self._channels |= read_settings(fields, context.directory).channels if fields.names() else {}
+            if fields.names():
+                self._channels |= read_settings(fields, context.directory).channels
+
         self._complete_at = datetime.now(UTC)
         self._sent: dict[tuple[str, Finding], datetime] = {}
 
@@ -83,62 +88,111 @@ class Watcher:
         findings = [cannot_tell("The check failed. See the agent's output.")]
         with reporting(self._context, "monitor", "the check"):
             report = self._monitor.check(self._context)
-            findings = [found for found in report.findings if found.severity is not Severity.FACT]
+            findings = [finding for finding in report.findings if finding.severity is not Severity.FACT]
+
         at = datetime.now(UTC)
-        (state, history) = self._context.stored_log()
+        state, history = self._context.stored_log()
         is_complete = all(finding.severity is not Severity.UNKNOWN for finding in findings)
-        self._complete_at = at if is_complete else self._complete_at
+        if is_complete:
+            self._complete_at = at
+
         findings += _news(state, history)
+        self._forget_resolved(findings)
+        is_announced = self._announce_everywhere(findings, state, at)
+
+        if is_complete and is_announced and self._settings.heartbeat:
+            _send_heartbeat(self._settings.heartbeat)
+
+    def _forget_resolved(self, findings: Sequence[Finding]) -> None:
+        """Forget when the findings that are no longer among ``findings`` were sent."""
         current = set(findings)
-        self._sent = {key: sent_at for key, sent_at in self._sent.items() if key[1] in current}
-        failures = len(self._channels) * len(_KINDS)
+        self._sent = {(name, finding): at for (name, finding), at in self._sent.items() if finding in current}
+
+    def _announce_everywhere(self, findings: Sequence[Finding], state: LogState, at: datetime) -> bool:
+        """Announce the findings of each severity on each channel, and return whether nothing failed."""
+        successes = 0
         for severity in _KINDS:
-            group = [found for found in findings if found.severity is severity]
+            group = [finding for finding in findings if finding.severity is severity]
             # A short outage is shown only on the terminal.
             is_brief = severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
             for name in self._channels:
+                is_muted = is_brief and name != _TERMINAL
                 with reporting(self._context, "monitor", f"{severity} notifications by {name}"):
-                    if group and not (name and is_brief):
+                    if group and not is_muted:
                         self._announce(name, group, state, at)
-                    failures -= 1
-        if is_complete and not failures and self._settings.heartbeat:
-            try:
-                fetch(self._settings.heartbeat, max_bytes=1 << 16, seconds=10)
-            except HttpRequestError as error:
-                reason = f"the heartbeat failed: {error}"
-                raise UserFacingError(
-                    "notification.undelivered", reason, "Check its URL.", cause="heartbeat"
-                ) from None
+                    successes += 1
+
+        return successes == len(_KINDS) * len(self._channels)
 
     def _announce(self, name: str, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
         """Announce findings of one severity. Those that affect the exit code are repeated every hour."""
-        ledger = self._monitor.ledger
         is_repeated = findings[0].severity in (Severity.CRITICAL, Severity.UNKNOWN)
-        told = {} if is_repeated else ledger.load(f"told {name}")
-        due = [own for own in findings if (name, own) not in self._sent and own.key + own.text not in told]
-        if is_repeated:
-            due += [own for own in findings if self._sent.get((name, own), at) + REPEAT_INTERVAL <= at]
+        due = self._select_due(name, findings, at, is_repeated=is_repeated)
         if not due:
             return
-        channel = self._channels[name]
-        failures = _send(channel, due, state, at) if channel else []
-        for finding in () if channel else due[:_MAX_LISTED]:
-            draw_finding(finding, Screen(sys.stderr))
+
+        failures = []
+        if channel := self._channels[name]:
+            failures = _send(channel, due, state, at)
+        else:
+            for finding in due[:_MAX_LISTED]:
+                draw_finding(finding, Screen(sys.stderr))
+
         self._sent |= {(name, finding): at for finding in due}
         if not is_repeated:
-            ledger.save(f"told {name}", {finding.key + finding.text: "" for finding in due})
+            self._monitor.ledger.save(f"told {name}", {finding.key + finding.text: "" for finding in due})
         if failures:
             raise failures[0]
+
+    def _select_due(
+        self, name: str, findings: Sequence[Finding], at: datetime, *, is_repeated: bool
+    ) -> list[Finding]:
+        """Return the findings that are new to a channel, followed by the ones that it is time to repeat."""
+        unsent = [finding for finding in findings if (name, finding) not in self._sent]
+        if not is_repeated:
+            told = self._monitor.ledger.load(f"told {name}")
+            return [finding for finding in unsent if finding.key + finding.text not in told]
+
+        sent = (finding for finding in findings if (name, finding) in self._sent)
+        reminders = [finding for finding in sent if self._sent[name, finding] + REPEAT_INTERVAL <= at]
+        return unsent + reminders
+
+
+def _send_heartbeat(url: str) -> None:
+    try:
+        fetch(url, max_bytes=1 << 16, seconds=10)
+    except HttpRequestError as error:
+        reason = f"the heartbeat failed: {error}"
+        raise UserFacingError(
+            "notification.undelivered", reason, "Check its URL.", cause="heartbeat"
+        ) from None
 
 
 def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
     text = f"The monitor follows policy number {len(state.policy.lineage)}."
     yield Finding(Severity.FACT, text, key=state.policy.digest)
+
     for outcome in reversed(revocations_of(state, history)):
         if revocation := outcome.revocation:
             event = "put on hold" if revocation.until else "revoked"
             text = f"The monitor knows that {revocation.product}@{revocation.version} was {event}."
             yield Finding(Severity.FACT, text, key=outcome.commit)
+
+
+def _summarize(findings: Sequence[Finding], state: LogState, at: datetime) -> Notification:
+    lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
+    if len(findings) > _MAX_LISTED:
+        lines.append(f"There are {len(findings) - _MAX_LISTED:,} more.")
+
+    kind, noun = _KINDS[findings[0].severity]
+    return Notification(
+        kind=kind,
+        about=fingerprint_of(state.root.organization, str(at), lines),
+        at=at,
+        to=everybody(state),
+        subject=f"Registry monitor: {count_text(len(findings), noun)}",
+        paragraphs=(" ".join(lines)[:2500],),
+    )
 
 
 def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime) -> list[SendError]:
@@ -147,25 +201,21 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
     Returns:
         The errors for individual recipients, if the message reached at least one other recipient.
     """
-    organization = state.root.organization
-    (kind, noun) = _KINDS[findings[0].severity]
-    lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
-    lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
-    subject = f"Registry monitor: {count_text(len(findings), noun)}"
-    about = fingerprint_of(organization, str(at), lines)
-    to = everybody(state)
-    paragraphs = (" ".join(lines)[:2500],)
-    notification = Notification(kind=kind, about=about, at=at, to=to, subject=subject, paragraphs=paragraphs)
-    groups = list(channel.group(sorted(filter(channel.reaches, notification.to))))
+    notification = _summarize(findings, state, at)
+    recipients = sorted(name for name in notification.to if channel.reaches(name))
+    groups = list(channel.group(recipients))
+    if not groups:
+        raise SendError("the channel reaches no member and not audit")
+
     failures = []
     for names in groups:
         message = Message(
-            id=fingerprint_of(about, names),
-            organization=organization,
+            id=fingerprint_of(notification.about, names),
+            organization=state.root.organization,
             release=None,
             notification=notification,
             to=names,
-            subject=subject,
+            subject=notification.subject,
             command="quorumseal monitor",
             link=None,
         )
@@ -175,7 +225,8 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
             failures.append(error)
             if error.is_down:
                 raise
+
     # A message that reached somebody is not sent again, because the others would then get it every minute.
     if len(failures) == len(groups):
-        raise failures[0] if failures else SendError("the channel reaches no member and not audit")
+        raise failures[0]
     return failures
