@@ -66,6 +66,7 @@ class DeliveryAttempt:
         self._commands = agent.settings.publish[self._target.name]
         self._ceremony = load_ceremony(agent.history, delivery.request)
         self._request = self._ceremony.request
+
         self._work = agent.home.directory / "publish" / self._target.name / "work"
         self._output = self._work.with_name("output.log")
         self._variables = {
@@ -81,13 +82,9 @@ class DeliveryAttempt:
         try:
             with self._work_directory():
                 self._fetch_documents(with_bundle=True)
-                # An image is delivered with its signatures, and waiting for them must not use up attempts.
-                for wait in fetch_waits(self._agent, self._ceremony.release) if self._target.staging else ():
-                    raise wait
-                matched = (
-                    artifact for group in self._target.matches(self._request).values() for artifact in group
-                )
-                arguments = [self._fetch_argument(artifact) for artifact in dict.fromkeys(files_in(matched))]
+                self._check_signatures_ready()
+                arguments = self._fetch_files()
+
                 is_newest = is_latest(
                     self._request, self._target, self._agent.state, self._agent.history, at=now()
                 )
@@ -99,33 +96,40 @@ class DeliveryAttempt:
         except QuorumsealError as error:
             if error.code.startswith(("coordinator.unreachable", "limit.", "log.", "receipt.", WAITING)):
                 raise  # The coordinator would not log a receipt now, or the attempt need not count.
-            outcome, detail = DeliveryOutcome.FAILED, f"{explain(error).reason}. {self._advice(error)}"
+            outcome = DeliveryOutcome.FAILED
+            detail = f"{explain(error).reason}. {self._advice(error)}"
+
         self.finish(outcome, detail)
 
     def withdraw(self) -> None:
         """Run the target's ``withdraw`` command, which receives no files."""
+        if not self._commands.withdraw:
+            detail = "The target has no withdraw command, so remove the release by hand."
+            self.finish(DeliveryOutcome.NOT_WITHDRAWN, detail)
+            return
+
+        fallback = find_latest_valid(self._target, self._agent.state, self._agent.history, at=now())
+        self._variables["FALLBACK"] = fallback or ""
+
         exit_code = None
-        detail = "The target has no withdraw command, so remove the release by hand."
-        if self._commands.withdraw:
-            fallback = find_latest_valid(self._target, self._agent.state, self._agent.history, at=now())
-            self._variables["FALLBACK"] = fallback or ""
-            try:
-                with self._work_directory():
-                    # A withdrawal must not wait for the status file.
-                    with suppress(QuorumsealError, OSError):
-                        self._fetch_documents(with_bundle=False)
-                    exit_code, detail = self._run(self._commands.withdraw)
-            except OSError as error:
-                detail = f"The publisher's computer reported: {error.strerror}."
-        self.finish(DeliveryOutcome.WITHDRAWN if exit_code == 0 else DeliveryOutcome.NOT_WITHDRAWN, detail)
+        try:
+            with self._work_directory():
+                # A withdrawal must not wait for the status file.
+                with suppress(QuorumsealError, OSError):
+                    self._fetch_documents(with_bundle=False)
+                exit_code, detail = self._run(self._commands.withdraw)
+        except OSError as error:
+            detail = f"The publisher's computer reported: {error.strerror}."
+
+        outcome = DeliveryOutcome.WITHDRAWN if exit_code == 0 else DeliveryOutcome.NOT_WITHDRAWN
+        self.finish(outcome, detail)
 
     def finish(self, outcome: DeliveryOutcome, detail: str) -> None:
         """Print the attempt's result, and log it as a receipt. The ``detail`` is only printed."""
         severity, text = _RESULTS[outcome]
         release = f"{self._request.product} {self._request.version}"
-        self._screen.say(
-            severity, f"{text.format(release=release, target=self._target.name)} {detail}".strip()
-        )
+        result = text.format(release=release, target=self._target.name)
+        self._screen.say(severity, f"{result} {detail}".strip())
         self._send_receipt(outcome)
 
     def _advice(self, error: QuorumsealError) -> str:
@@ -133,6 +137,19 @@ class DeliveryAttempt:
             return f'An approver can upload it with "quorumseal publish {self._ceremony.release} FILE".'
         explained = explain(error, self._agent.home.option)
         return f"{explained.next_step} {explained.command}"
+
+    def _check_signatures_ready(self) -> None:
+        # An image is delivered with its signatures, and waiting for them must not use up attempts.
+        if self._target.staging:
+            waits = fetch_waits(self._agent, self._ceremony.release)
+            if waits:
+                raise waits[0]
+
+    def _fetch_files(self) -> list[str]:
+        """Download each file that the target's patterns select once, and return the command's arguments."""
+        groups = self._target.matches(self._request).values()
+        files = files_in(artifact for group in groups for artifact in group)
+        return [self._fetch_argument(file) for file in dict.fromkeys(files)]
 
     def _fetch_argument(self, artifact: Subject) -> str:
         """Make an artifact available to the command, and return the argument that refers to it.
@@ -150,6 +167,7 @@ class DeliveryAttempt:
         if with_bundle:
             documents["BUNDLE"] = bundle_name(self._ceremony), published.bundle
             write_signature_files(str(self._work), self._ceremony.release, published.signature_files)
+
         for variable, (name, content) in documents.items():
             (self._work / name).write_bytes(content)
             self._variables[variable] = str(self._work / name)
@@ -158,12 +176,14 @@ class DeliveryAttempt:
         # The receipt comes first, so that a crash during the upload still leads to a withdrawal if necessary.
         # Sending it also updates the replica, and fails if the coordinator has shown a split view.
         state = self._send_receipt(DeliveryOutcome.STARTED)
+
         history = self._agent.history
         if self._target not in published_targets(state.settings, self._request.product):
             return DeliveryOutcome.REFUSED, "The target changed during the download."
         ceremony = load_ceremony(history, self._request.digest)
         if reason := find_obstacle(ceremony, self._target, state, history, at=now()):
             return DeliveryOutcome.REFUSED, f"The command was not run, because {REASONS[reason][1]}."
+
         exit_code, detail = self._run([*self._commands.command, *arguments])
         return _OUTCOMES.get(exit_code, DeliveryOutcome.FAILED), detail
 
@@ -172,14 +192,17 @@ class DeliveryAttempt:
         # A variable without a value is removed, so that the command cannot inherit it.
         names = (*self._variables, "BUNDLE", "STATUS", "LATEST", "FALLBACK")
         variables = {f"QUORUMSEAL_{name}": self._variables.get(name, "") for name in names}
+
         append_output(self._output, f"\n=== {now().isoformat()} {self._ceremony.release}\n".encode())
         # Tools read settings and modules from their working directory, so it must not contain the release.
         exit_code = run_command(
             command, variables, self._work / "empty", self._output, seconds=MAX_COMMAND_TIME.total_seconds()
         )
+        if exit_code == 0:
+            return exit_code, ""
+
         problem = "was stopped after 30 minutes" if exit_code is None else f"exited with code {exit_code}"
-        detail = f"The command {problem}. Its output is in {shell_quote(str(self._output))}"
-        return exit_code, "" if exit_code == 0 else detail
+        return exit_code, f"The command {problem}. Its output is in {shell_quote(str(self._output))}"
 
     def _send_receipt(self, outcome: DeliveryOutcome) -> LogState:
         receipt = Receipt(

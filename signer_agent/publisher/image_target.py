@@ -70,24 +70,25 @@ def deliver(connect: Connect, address: str) -> None:
     inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=True)
     status = open_status(_read("QUORUMSEAL_STATUS"), trust)
     release = verify(bundle, trust, inputs, status=status, at=datetime.now(UTC))
+
     ceremony = release.commit.ceremony
     image, staging = _select_image(ceremony, address)
     is_permanent = ceremony.until is None
-    marker = _marker(ceremony.request.product, ceremony.request.version)
     signed = _open_signatures(release, trust.organization, image) if is_permanent else []
 
     repository = connect(address, True)
     _check_tag(repository, image, ceremony.request, status)
     manifest = _copy_image(image, connect(staging, False), repository)
-    attach = partial(referrers.push_attachment, repository, image.digest)
-    add_signature = partial(referrers.add_signature, repository)
-    attach(BUNDLE_TYPE, bundle, annotations=marker)
+
+    marker = _marker(ceremony.request.product, ceremony.request.version)
+    referrers.push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=marker)
     for signatures in signed:
-        attach(BUNDLE, signatures.text("bundle").encode(), annotations=_CONTENT | marker)
-        for simple in signatures.objects("signatures"):
-            annotations = marker | {_SIGNATURE: simple.text("signature")}
-            add_signature(simple.text("digest"), _SIMPLE, simple.text("payload").encode(), annotations)
-    for tag in (read_reference(image.address).tag, *(["latest"] if os.getenv("QUORUMSEAL_LATEST") else [])):
+        _attach_signatures(repository, image, signatures, marker)
+
+    tags = [read_reference(image.address).tag]
+    if os.getenv("QUORUMSEAL_LATEST"):
+        tags.append("latest")
+    for tag in tags:
         repository.push_manifest(tag, manifest)
         if repository.fetch_manifest(tag).digest != image.digest:
             raise ImageError("image.mismatch", f"{repository} serves another image under the tag {tag}")
@@ -102,15 +103,21 @@ def withdraw(connect: Connect, address: str) -> None:
     of deletion would prevent the remaining attachments from being withdrawn.
     """
     repository = connect(address, True)
-    failures = []
     marker = _marker(_variable("QUORUMSEAL_PRODUCT"), _variable("QUORUMSEAL_VERSION"))
+    removals: list[Callable[..., object]] = [
+        referrers.remove_signatures,
+        partial(referrers.remove_attachments, kind=BUNDLE),
+        partial(referrers.remove_attachments, kind=BUNDLE_TYPE),
+    ]
+
+    failures = []
     for digest in _variable("QUORUMSEAL_IMAGES").split():
-        steps = [partial(referrers.remove_attachments, kind=kind) for kind in (BUNDLE, BUNDLE_TYPE)]
-        for step in (partial(referrers.remove_signatures), *steps):
+        for remove in removals:
             try:
-                step(repository, digest, annotations=marker)
+                remove(repository, digest, annotations=marker)
             except UserFacingError as failure:
                 failures.append(failure)
+
     if failures:
         raise failures[0]
     sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
@@ -134,18 +141,20 @@ def _read(variable: str) -> bytes:
 def _select_image(ceremony: Ceremony, address: str) -> tuple[RequestedImage, str]:
     """Return the release's only image for the repository ``address``, and the image's staging repository."""
     request = ceremony.request
-    found = {
-        (image, target.staging)
-        for target in require_settings(ceremony.policy).targets_of(request.product)
-        for image in published_images(request, ceremony.policy)
-        if target.staging and target.location == f"oci:{address}" and image.repository == address
-        if image.subjects[0] in target.matches(request)[target.staging]
-    }
-    if len(found) != 1:
-        reason = f"Under the policy that approved it, the release has {len(found)} images for {address}"
+    candidates = set[tuple[RequestedImage, str]]()
+    for target in require_settings(ceremony.policy).targets_of(request.product):
+        for image in published_images(request, ceremony.policy):
+            is_for_address = target.location == f"oci:{address}" and image.repository == address
+            if not target.staging or not is_for_address:
+                continue
+            if image.subjects[0] in target.matches(request)[target.staging]:
+                candidates.add((image, target.staging))
+
+    if len(candidates) != 1:
+        reason = f"Under the policy that approved it, the release has {len(candidates)} images for {address}"
         next_step = "Check that a target has this location, and that a release has one image in its staging."
         raise ImageError("image.no_target", reason, next_step)
-    return found.pop()
+    return candidates.pop()
 
 
 def _check_tag(
@@ -158,10 +167,12 @@ def _check_tag(
     """
     tag = read_reference(image.address).tag
     replaceable = {image.digest}
-    for revocation in filter(None, (outcome.revocation for outcome in status.revocations)):
+    revocations = [outcome.revocation for outcome in status.revocations if outcome.revocation]
+    for revocation in revocations:
         is_same_version = (revocation.product, revocation.version) == (request.product, request.version)
         if is_same_version and revocation.until is None:
             replaceable |= {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
+
     existing = repository.find_manifest(tag)
     if tag == "latest" or tag.startswith("sha256-"):
         reason = f"The tag {repository}:{tag} is reserved"
@@ -183,6 +194,7 @@ def _open_signatures(release: VerifiedRelease, organization: str, image: Request
     newest = release.newest_policy
     if find_release_key(newest, ceremony.request.product) is None:
         return []
+
     path = f"{_variable('QUORUMSEAL_BUNDLE').removesuffix(SUFFIX)}.signatures/{RAW_SIGNATURES}"
     try:
         files = open_release_key_file(read_bytes(path, MAX_DOCUMENT_BYTES), organization, ceremony, newest)
@@ -190,8 +202,23 @@ def _open_signatures(release: VerifiedRelease, organization: str, image: Request
         reason = "The coordinator has not provided valid signatures by the release key for this image"
         next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor".'
         raise ImageError("image.unsigned", reason, next_step) from None
+
     signed = FieldReader(read_json(files[IMAGE_SIGNATURES], max_bytes=MAX_DOCUMENT_BYTES)).objects("images")
     return [signatures for signatures in signed if signatures.text("uri") == image.uri]
+
+
+def _attach_signatures(
+    repository: Repository, image: RequestedImage, signatures: FieldReader, marker: dict[str, str]
+) -> None:
+    """Attach the release key's signatures, both as a Sigstore bundle and in the simple signing format."""
+    bundle = signatures.text("bundle").encode()
+    referrers.push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | marker)
+
+    for simple in signatures.objects("signatures"):
+        annotations = marker | {_SIGNATURE: simple.text("signature")}
+        digest = simple.text("digest")
+        payload = simple.text("payload").encode()
+        referrers.add_signature(repository, digest, _SIMPLE, payload, annotations)
 
 
 def _copy_image(image: RequestedImage, staging: Repository, destination: Repository) -> FetchedManifest:
@@ -201,11 +228,14 @@ def _copy_image(image: RequestedImage, staging: Repository, destination: Reposit
     requester could use that to have an unrelated digest signed as one of the image's platforms.
     """
     existing = destination.find_manifest(image.digest)
-    found = inspect_image(destination if existing else staging, image.digest)
-    digests = {found.digest, *(platform.digest for platform in found.platforms)}
+    inspected = inspect_image(destination if existing else staging, image.digest)
+    digests = {inspected.digest, *(platform.digest for platform in inspected.platforms)}
     if digests != set(map(digest_text, image.subjects)):
         raise ImageError("image.malformed", "The image has other platforms than the release lists")
-    return existing or _copy_manifest(image.digest, staging, destination)
+
+    if existing:
+        return existing
+    return _copy_manifest(image.digest, staging, destination)
 
 
 def _copy_manifest(digest: str, staging: Repository, destination: Repository) -> FetchedManifest:
@@ -218,12 +248,18 @@ def _copy_manifest(digest: str, staging: Repository, destination: Repository) ->
     else:
         for blob in map(read_descriptor, [fields.get("config"), *objects_in(fields, "layers")]):
             if not destination.has_blob(blob.digest):
-                with TemporaryFile() as file:  # No byte is uploaded before the whole blob has been checked.
-                    staging.copy_layer(blob.digest, blob.size, file.write)
-                    file.flush()
-                    destination.push_blob(memoryview(mmap(file.fileno(), 0) if blob.size else b""))
+                _copy_blob(blob.digest, blob.size, staging, destination)
+
     destination.push_manifest(digest, manifest)
     return manifest
+
+
+def _copy_blob(digest: str, size: int, staging: Repository, destination: Repository) -> None:
+    with TemporaryFile() as file:  # No byte is uploaded before the whole blob has been checked.
+        staging.copy_layer(digest, size, file.write)
+        file.flush()
+        content = mmap(file.fileno(), 0) if size else b""  # An empty file cannot be mapped.
+        destination.push_blob(memoryview(content))
 
 
 def main(arguments: list[str]) -> int:
@@ -244,7 +280,10 @@ def main(arguments: list[str]) -> int:
         )
 
     try:
-        (withdraw if options.withdraw else deliver)(connect, options.repository)
+        if options.withdraw:
+            withdraw(connect, options.repository)
+        else:
+            deliver(connect, options.repository)
     except QuorumsealError as error:
         draw_error(error if isinstance(error, UserFacingError) else explain_to_member(error, ""))
         return REFUSED if error.code in ("image.no_target", "image.tag_taken") else 1

@@ -12,8 +12,10 @@ from pathlib import Path
 from quorumseal.interop.npm_metadata import expected_metadata, served_metadata
 
 if __name__ == "__main__":
-    registry_url, uploaded, found = json.load(sys.stdin)
-    served = served_metadata(found, registry_url)
-    for name, value in expected_metadata(uploaded, Path(sys.argv[1]).read_bytes()).items():
+    registry_url, uploaded, listed = json.load(sys.stdin)
+    served = served_metadata(listed, registry_url)
+    tarball = Path(sys.argv[1]).read_bytes()
+
+    for name, value in expected_metadata(uploaded, tarball).items():
         if served[name] != value:
             sys.stdout.write(f"  {name}: {json.dumps(served[name]):.500}, not {json.dumps(value):.500}\n")

@@ -8,6 +8,7 @@ state on disk. After a restart, the receipts in the log and in the agent's outbo
 
 import time
 from collections.abc import Callable
+from datetime import datetime
 from threading import Thread
 from typing import Final
 
@@ -52,21 +53,25 @@ class Publisher:
         """Start the most urgent attempt of each idle worker, without waiting for it."""
         self.is_busy = False
         for target in own_targets(agent):
-            if target.name in agent.settings.publish:
-                check_unix("The publisher")  # The settings can gain a target while the agent runs.
-                worker = self._workers.setdefault(target.name, _Worker(self._open_agent, self._screen))
-                self.is_busy |= worker.keep_working(agent, target)
-            else:
+            if target.name not in agent.settings.publish:
                 agent.warn(
                     f"Nothing is delivered to {target.name}, because agent.toml has no command for it."
                 )
+                continue
+
+            check_unix("The publisher")  # The settings can gain a target while the agent runs.
+            worker = self._workers.setdefault(target.name, _Worker(self._open_agent, self._screen))
+            is_working = worker.keep_working(agent, target)
+            if is_working:
+                self.is_busy = True
 
 
 def own_targets(agent: Agent) -> list[Target]:
     """Return the targets that the active policy assigns to this agent."""
     settings = agent.state.settings
-    targets = () if isinstance(settings, Unreadable) else settings.targets or ()
-    return [target for target in targets if target.publisher == agent.settings.name]
+    if isinstance(settings, Unreadable) or not settings.targets:
+        return []
+    return [target for target in settings.targets if target.publisher == agent.settings.name]
 
 
 class _Worker:
@@ -89,24 +94,30 @@ class _Worker:
         """Start an attempt if one is due and none is running, and return whether one is running now."""
         if self._thread.is_alive():
             return True
+
         # The order matters. Once the outbox has no receipt, the refreshed replica has all of the receipts.
         unlogged = (item.statement for item in agent.outbox.unlogged())
         if any(isinstance(receipt, Receipt) and receipt.target == target.name for receipt in unlogged):
             return True
         agent.refresh()
-        if delivery := self._find_due(agent, target):
-            self._thread = Thread(target=self._attempt, args=(delivery,), name=target.name, daemon=True)
-            self._thread.start()
-        return delivery is not None
+
+        delivery = self._find_due(agent, target)
+        if delivery is None:
+            return False
+
+        self._thread = Thread(target=self._attempt, args=(delivery,), name=target.name, daemon=True)
+        self._thread.start()
+        return True
 
     def _find_due(self, agent: Agent, target: Target) -> Delivery | None:
         """Return a withdrawal that is due, or else the oldest delivery that is due."""
         self._track_new_releases(agent, target)
         can_withdraw = bool(agent.settings.publish[target.name].withdraw)
         at = now()
+
         due = list[tuple[Delivery, str]]()
         being_withdrawn = set[str]()
-        for request, paused_until in [*self._unfinished.items()]:
+        for request, paused_until in list(self._unfinished.items()):
             ceremony = load_ceremony(agent.history, request)
             for delivery in deliveries_of(ceremony, agent.state, agent.history, at=at):
                 if delivery.target != target:
@@ -114,24 +125,30 @@ class _Worker:
                 if delivery.request != request or _is_finished(delivery, can_withdraw=can_withdraw):
                     del self._unfinished[request]
                     continue
+
                 if delivery.is_revoked:
                     being_withdrawn.add(ceremony.release)
-                # No attempt is running, so a delivery that the log shows as running was interrupted.
-                due_at = delivery.at if delivery.state is DeliveryState.DELIVERING else delivery.due
-                if due_at is not None and due_at <= at and paused_until <= time.monotonic():
+                if _is_due(delivery, at=at) and paused_until <= time.monotonic():
                     due.append((delivery, ceremony.release))
-        withdrawals = [delivery for delivery, _ in due if delivery.is_revoked]
+
+        for delivery, _ in due:
+            if delivery.is_revoked:
+                return delivery
+
         # A withdraw command knows only the version, so it would also remove files that replace revoked ones.
         others = [delivery for delivery, release in due if release not in being_withdrawn]
+        return min(others, key=self._place_in_line, default=None)
+
+    def _place_in_line(self, delivery: Delivery) -> float:
         # Releases that wait for holders take turns after the others, so that they cannot starve those.
-        others.sort(key=lambda own: self._unfinished[own.request] if own.request in self._waits else 0)
-        return next(iter(withdrawals + others), None)
+        if delivery.request in self._waits:
+            return self._unfinished[delivery.request]
+        return 0
 
     def _track_new_releases(self, agent: Agent, target: Target) -> None:
         """Add the releases that are new, or all releases again after a new policy, revocation, or setting."""
         state = agent.state
         history = agent.history
-        label = index_keys.released(target.product)
         basis = (
             state.policy.digest,
             state.first,
@@ -142,16 +159,20 @@ class _Worker:
             self._basis = basis
             self._position = -1
             self._unfinished = {}
-        if all(commit.position <= self._position for commit in history.find(label, newest=1)):
+
+        label = index_keys.released(target.product)
+        has_new_commit = any(commit.position > self._position for commit in history.find(label, newest=1))
+        if not has_new_commit:
             return
+
         revocations = revocations_of(state, history, target.product)
         at = now()
-        for commit in reversed([*find_backward(history, label, after=self._position)]):
+        newest_first = list(find_backward(history, label, after=self._position))
+        for commit in reversed(newest_first):
             request = approved_request(history, commit)
             self._position = commit.position
-            if at <= request.signed_at + MAX_REQUEST_AGE or applicable_revocations(
-                request, revocations, at=at
-            ):
+            is_recent = at <= request.signed_at + MAX_REQUEST_AGE
+            if is_recent or applicable_revocations(request, revocations, at=at):
                 self._unfinished[request.digest] = 0
 
     def _attempt(self, delivery: Delivery) -> None:
@@ -172,14 +193,24 @@ class _Worker:
                 draw_error(explain(error))
             if error.code == WAITING:
                 self._waits[delivery.request] = str(error)
-            pause = _OUTAGE_PAUSE_SECONDS if error.code in ("coordinator.unreachable", WAITING) else pause
+            if error.code in ("coordinator.unreachable", WAITING):
+                pause = _OUTAGE_PAUSE_SECONDS
         finally:
             self._unfinished[delivery.request] = time.monotonic() + pause
+
+
+def _is_due(delivery: Delivery, *, at: datetime) -> bool:
+    """Return whether an idle worker should attend to a delivery."""
+    # No attempt is running, so a delivery that the log shows as running was interrupted.
+    due_at = delivery.at if delivery.state is DeliveryState.DELIVERING else delivery.due
+    return due_at is not None and due_at <= at
 
 
 def _is_finished(delivery: Delivery, *, can_withdraw: bool) -> bool:
     """Return whether only a new policy or revocation could give the publisher more work for a delivery."""
     if delivery.is_revoked:
-        return delivery.due is None or not (can_withdraw or delivery.state is DeliveryState.WITHDRAWING)
+        is_worth_attempting = can_withdraw or delivery.state is DeliveryState.WITHDRAWING
+        return delivery.due is None or not is_worth_attempting
+
     is_done = delivery.state in (DeliveryState.DELIVERED, DeliveryState.WITHDRAWN)
     return is_done or delivery.reason is DeliveryReason.TOO_OLD

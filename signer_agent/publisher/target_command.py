@@ -47,6 +47,7 @@ def run_command(
     """
     inherited = {name: value for name, value in os.environ.items() if name not in variables}
     environment = inherited | {name: value for name, value in variables.items() if value}
+
     ends_at = time.monotonic() + seconds
     with subprocess.Popen(  # noqa: S603 - The operator configures this command.
         ["/bin/sh", "-c", _SUPERVISOR, "sh", *arguments],
@@ -61,11 +62,13 @@ def run_command(
         pipes = [process.stdout.fileno()]
         while True:
             exit_code = process.poll()
-            if select.select(pipes, [], [], _POLL_SECONDS)[0]:
+            readable, _, _ = select.select(pipes, [], [], _POLL_SECONDS)
+            if readable:
                 if data := os.read(pipes[0], _CHUNK_BYTES):
                     append_output(output, data)
                 else:
-                    pipes = []
+                    pipes = []  # The output has ended, so select() only sleeps from now on.
+
             if exit_code is not None or time.monotonic() >= ends_at:
                 with suppress(ProcessLookupError, PermissionError):
                     os.killpg(process.pid, signal.SIGKILL)

@@ -44,11 +44,16 @@ def record_write_access(home: AgentHome) -> None:
         targets = home.read_settings().publish.values()
     except QuorumsealError:  # The agent reports invalid settings itself.
         return
+
     access = {}
-    for directory in filter(None, map(find_directory, targets)):
+    for commands in targets:
+        directory = find_directory(commands)
+        if directory is None:
+            continue
         access[str(directory)] = _is_writable(directory)
         with suppress(OSError):
             access |= {str(path): _is_writable(path) for path in directory.iterdir()}
+
     if access != read_write_access(home):
         replace_file(str(home.directory / _FILE), json.dumps(access).encode())
 

@@ -26,12 +26,14 @@ Exit code 65 means that the release was refused and nothing was changed.
 def main() -> NoReturn:
     """Run the script that the first argument names, or explain how to use the program."""
     kind, *arguments = sys.argv[1:] or [""]
-    if kind not in _SCRIPTS or not all(map(os.environ.get, ("QUORUMSEAL_PRODUCT", "QUORUMSEAL_VERSION"))):
+    has_release = os.environ.get("QUORUMSEAL_PRODUCT") and os.environ.get("QUORUMSEAL_VERSION")
+    if kind not in _SCRIPTS or not has_release:
         sys.stdout.write(_HELP)
         sys.exit(ExitCode.DONE if kind in ("-h", "--help") else ExitCode.USAGE)
     if sys.platform == "win32":
         sys.stderr.write("quorumseal-target is not available on Windows. Run the publisher on Linux.\n")
         sys.exit(ExitCode.USAGE)
+
     interpreter = [sys.executable, "-P"] if _SCRIPTS[kind].suffix == ".py" else ["bash"]
     environment = os.environ | {"QUORUMSEAL_PYTHON": sys.executable}
     os.execvpe(interpreter[0], [*interpreter, str(_SCRIPTS[kind]), *arguments], environment)  # noqa: S606

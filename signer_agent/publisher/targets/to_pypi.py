@@ -52,15 +52,20 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
             named = parse_wheel_filename(name)[:2]
             # twine reads the first file that is called METADATA, which can be a decoy. pip reads these files.
             with zipfile.ZipFile(path) as wheel:
-                members = (m for m in wheel.infolist() if re.fullmatch(r"[^/]+-info/METADATA", m.filename))
-                metadata += [parse_email(wheel.read(member))[0] for member in members]
+                for member in wheel.infolist():
+                    if re.fullmatch(r"[^/]+-info/METADATA", member.filename):
+                        fields, _ = parse_email(wheel.read(member))
+                        metadata.append(fields)
         else:
             named = parse_sdist_filename(name)
     except Exception as error:  # A hostile archive can make its reader raise almost any exception.
         _refuse(f"{name} is not a valid wheel or source distribution: {str(error)!a}.")
-    for claim in (named, *((fields.get("name", ""), fields.get("version")) for fields in metadata)):
-        if (canonicalize_name(claim[0]), str(claim[1])) != (project, version):
-            _refuse(f"{name} says that it is {f'{claim[0]} {claim[1]}'!a}, and not {project} {version}.")
+
+    in_metadata = [(fields.get("name", ""), fields.get("version")) for fields in metadata]
+    for claimed_project, claimed_version in (named, *in_metadata):
+        if canonicalize_name(claimed_project) != project or str(claimed_version) != version:
+            claim = f"{claimed_project} {claimed_version}"
+            _refuse(f"{name} says that it is {claim!a}, and not {project} {version}.")
     return package
 
 
@@ -70,6 +75,7 @@ def _fetch(repository: Repository, url: str, *, allow_redirects: bool) -> reques
     if urlsplit(url)[:2] != urlsplit(repository.url)[:2]:
         session = requests.Session()
         session.verify = repository.session.verify
+
     headers = {"Accept": "text/html, */*;q=0.1"}
     response = session.get(
         url, headers=headers, timeout=_TIMEOUT_SECONDS, allow_redirects=allow_redirects, stream=True
@@ -83,23 +89,37 @@ def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[st
     """Download every file of this name that a project's page links to, and return their SHA-256 hashes."""
     # A private index may redirect an unknown project to a public index, whose files prove nothing.
     listing = _fetch(repository, page, allow_redirects=False)
+
     hashes = set()
     for link in re.findall(r"""href=["']([^"'#]+)""", listing.text):
         url = urljoin(page, html.unescape(link))
         if listing.status_code == requests.codes.ok and unquote(urlsplit(url).path).endswith(f"/{name}"):
-            download = _fetch(repository, url, allow_redirects=True)
-            digest = hashlib.sha256()
-            download.raise_for_status()
-            for chunk in download.iter_content(1 << 20):
-                digest.update(chunk)
-            hashes.add(digest.hexdigest())
+            hashes.add(_fetch_sha256(repository, url))
     return hashes
+
+
+def _fetch_sha256(repository: Repository, url: str) -> str:
+    download = _fetch(repository, url, allow_redirects=True)
+    download.raise_for_status()
+
+    digest = hashlib.sha256()
+    for chunk in download.iter_content(1 << 20):
+        digest.update(chunk)
+    return digest.hexdigest()
+
+
+def _wait_until_served(repository: Repository, page: str, name: str) -> set[str]:
+    """Return the hashes of the files of this name once the index serves any, or none if it never does."""
+    for seconds in _WAITS_SECONDS:
+        time.sleep(seconds)
+        if served := _fetch_served_hashes(repository, page, name):
+            return served
+    return set()
 
 
 def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> None:
     """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
     missing = list[PackageFile]()
-    served = set[str]()
     differing = ""
     for package in packages:
         served = _fetch_served_hashes(repository, page, package.basefilename)
@@ -107,20 +127,19 @@ def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> 
             differing += f"  {package.basefilename} has other bytes, with the SHA-256 {min(other)}.\n"
         if not served:
             missing.append(package)
+
     if differing:
         _refuse(
             f"The index already has this version, and it differs from the approved release:\n{differing}"
             "Find out who put it there, and treat the token as stolen until you know. Then decide whether\n"
             "to yank it. An index does not accept a file name twice, so release a new version."
         )
+
     # Wheels go first, because installers would build from source while the index has only the sdist.
     for package in sorted(missing, key=lambda package: package.filetype):
-        repository.upload(package).raise_for_status()
-        for seconds in _WAITS_SECONDS:
-            time.sleep(seconds)
-            served = _fetch_served_hashes(repository, page, package.basefilename)
-            if served:
-                break
+        response = repository.upload(package)
+        response.raise_for_status()
+        served = _wait_until_served(repository, page, package.basefilename)
         if served != {package.sha2_digest}:
             sys.exit(f"Failed: The index does not serve {package.basefilename} as it was uploaded.")
 
@@ -134,12 +153,14 @@ def main() -> None:
     parser.add_argument("project", type=canonicalize_name)
     parser.add_argument("files", nargs="+")
     options = parser.parse_intermixed_args()
+
     version = os.environ["QUORUMSEAL_VERSION"]
     packages = [_read_package(path, options.project, version) for path in options.files]
     if len({package.basefilename for package in packages}) < len(packages):
         _refuse("Several files have the same name. Narrow the target's files in the policy.")
     if options.check:
         return
+
     # The messages omit the text of network errors, because that text can contain a URL with a password.
     try:
         settings = Settings(
@@ -148,9 +169,9 @@ def main() -> None:
         repository = settings.create_repository()
         # PyPI accepts uploads at upload.HOST/legacy/ and serves HOST/simple/. Most others append simple/.
         site = re.sub(r"//(?:upload\.)?([^/]+)/legacy$", r"//\1", repository.url.rstrip("/"))
-        _deliver(
-            repository, f"{(options.index or f'{site}/simple').rstrip('/')}/{options.project}/", packages
-        )
+        index = options.index or f"{site}/simple"
+        page = f"{index.rstrip('/')}/{options.project}/"
+        _deliver(repository, page, packages)
     except TwineException as error:
         sys.exit(f"Failed: Check the [{options.repository}] section of ~/.pypirc. twine says: {error}")
     except requests.RequestException as error:
@@ -158,6 +179,7 @@ def main() -> None:
             sys.exit(f"Failed: The index cannot be reached ({type(error).__name__}). A retry is safe.")
         answer = f"{error.response.status_code} {error.response.reason!a}"
         sys.exit(f"Failed: The index responded with {answer}. For 401 or 403, check the token in ~/.pypirc.")
+
     sys.stdout.write(f"The index serves {options.project} {version} with the approved bytes.\n")
 
 
