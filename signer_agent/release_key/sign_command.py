@@ -109,13 +109,17 @@ def key_source(directory: Path, named: str | None) -> str:
 def run(options: Options) -> int:
     check_owner(options.directory / STATE_FILE_NAME)
     unlock = partial(unlock_key, key_source(options.directory, options.key), options.passphrase_file)
+
     if options.script is None:
-        sys.stdout.write(write_file(_answer_coordinator(options.directory, unlock)).decode() + "\n")
+        answer = _answer_coordinator(options.directory, unlock)
+        sys.stdout.write(write_file(answer).decode() + "\n")
         return ExitCode.DONE
+
     if options.since is None:
         reason = "--script requires --since, so that releases from before the script existed are not signed"
         next_step = f"Add the time when you set up the script, such as --since {datetime.now(UTC):%FT%TZ}."
         raise UserFacingError("usage.arguments", reason, next_step)
+
     key = unlock()
     with _explaining("If the release is valid, fetch it again, and send its bundle, status.json, and files."):
         _sign_with_script(options.script, options.since, options.directory, key)
@@ -128,12 +132,15 @@ def _answer_coordinator(directory: Path, unlock: Callable[[], PrivateKey]) -> Do
         # The policy is stored first, so that it takes effect even while the key's token is unplugged.
         with _explaining("Audit the log. The coordinator's policy must descend from the signing host's."):
             policy = adopt_policy(message.signed, directory)
-        return PolicyUpdateAnswer(receipt=sign_receipt(policy.digest, unlock()))
+        receipt = sign_receipt(policy.digest, unlock())
+        return PolicyUpdateAnswer(receipt=receipt)
+
     key = unlock()
     if message is None:
         reason = "The release key is ready, but standard input does not contain a request from a coordinator"
         next_step = "Add this command under [release_key] in coordinator.toml."
         raise UserFacingError("usage.settings", reason, next_step, cause="signing_command")
+
     with _explaining("If the release is valid, compare the clocks of both computers, and audit the log."):
         return handle_sign_request(message, directory, key, at=datetime.now(UTC))
 
@@ -161,20 +168,26 @@ def _sign_with_script(script: Path, since: datetime, directory: Path, key: Priva
         reason = "With --script, standard input and standard output must be tar archives, not a terminal"
         next_step = 'For an example, run "quorumseal release-key sign --help".'
         raise UserFacingError("usage.arguments", reason, next_step)
+
     request, shipped, images = sign_platform_files(
         sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC), since=since
     )
-    screen = Screen(sys.stderr)
+
     approved = set(request.artifacts)
+    approved_names = {subject.name for subject in approved}
+    changes = []
+    for subject in shipped:
+        if subject in approved:
+            change = "unchanged"
+        elif subject.name in approved_names:
+            change = "changed"
+        else:
+            change = "new"
+        changes.append((change, quote_untrusted_name(subject.name)))
+
+    screen = Screen(sys.stderr)
     screen.say(Severity.FACT, f"Verified {request.product} {request.version}, and ran the signing script.")
-    before = {subject.name: "changed" for subject in request.artifacts}
-    screen.facts(
-        (
-            "unchanged" if subject in approved else before.get(subject.name, "new"),
-            quote_untrusted_name(subject.name),
-        )
-        for subject in shipped
-    )
+    screen.facts(changes)
     screen.facts(("image", image) for image in images)
 
 

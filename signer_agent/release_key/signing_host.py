@@ -67,6 +67,7 @@ def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
         # Otherwise, a forged successor of a classical root could become the pin, and pass as post-quantum.
         require(is_post_quantum or not saved.trust.post_quantum_required, "release.not_post_quantum")
         require(saved.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
+
         trust = replace(saved.trust, root=policy.root, oldest_policy=policy.digest)
         _save_if_changed(saved, replace(saved, trust=trust), directory)
     return policy
@@ -79,9 +80,11 @@ def handle_sign_request(
     signed = read_file(sign_request.status, StatusFile).signed
     adopt_policy(signed, directory)
     ceremony = open_sign_request(sign_request, directory, key.public, at=at)
+
     root = read_payload(signed.roots[-1].payload, Root)
     messages = messages_of(root.organization, ceremony.request, ceremony.policy, key.public)
-    return SignResponse(signatures=tuple(map(key.sign, messages)))
+    signatures = tuple(key.sign(message) for message in messages)
+    return SignResponse(signatures=signatures)
 
 
 def open_sign_request(
@@ -94,6 +97,7 @@ def open_sign_request(
     """
     with _state_lock(directory):
         trust, status = _open_status(sign_request.status, directory)
+
     strict = replace(
         trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
     )
@@ -112,6 +116,7 @@ def _open_status(status_file: bytes, directory: Path) -> tuple[TrustFile, Verifi
     status = open_status(status_file, saved.trust)
     require(saved.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
     require(status.policy.digest == saved.trust.oldest_policy, POLICY_NOT_RECEIVED)
+
     revocations = status.revocations.union(saved.revocations)
     in_order = tuple(sorted(revocations, key=lambda outcome: outcome.commit))
     _save_if_changed(saved, replace(saved, revocations=in_order), directory)

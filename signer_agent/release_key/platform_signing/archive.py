@@ -41,11 +41,14 @@ class ArchiveReader:
         line = self._output.readline(_MAX_HEADER_BYTES)
         if not line and self._child.wait() == 0:
             return None
+
         try:
             header = FieldReader(read_json(line))
-            name, size = header.text("name"), header.value("size")
+            name = header.text("name")
+            size = header.value("size")
         except FormatError:
             raise invalid_archive_error(_BROKEN) from None
+
         if not isinstance(size, int) or size < 0:
             raise invalid_archive_error(f"{quote_untrusted_name(name)} is a link or is not a regular file")
         if size > max_bytes:
@@ -54,13 +57,16 @@ class ArchiveReader:
 
     def read_document(self) -> bytes:
         """Return the content of the next file, which is expected to be the bundle or the status file."""
-        if found := self.find_next(MAX_DOCUMENT_BYTES):
-            return b"".join(found[1])
-        raise invalid_archive_error("the archive is missing the bundle or status.json")
+        file = self.find_next(MAX_DOCUMENT_BYTES)
+        if file is None:
+            raise invalid_archive_error("the archive is missing the bundle or status.json")
+        _, chunks = file
+        return b"".join(chunks)
 
     def _read(self, size: int) -> Iterator[bytes]:
         while size:
-            if not (chunk := self._output.read(min(size, _CHUNK_BYTES))):
+            chunk = self._output.read(min(size, _CHUNK_BYTES))
+            if not chunk:
                 raise invalid_archive_error(_BROKEN)
             size -= len(chunk)
             yield chunk

@@ -74,17 +74,22 @@ def sign_platform_files(
         the references of the images that the script received.
     """
     with TemporaryDirectory() as scratch, unpacking(source) as incoming, open_log(directory) as log:
-        sign_request = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
+        bundle = incoming.read_document()
+        status = incoming.read_document()
+        sign_request = SignRequest(bundle=bundle, status=status)
         ceremony = open_sign_request(sign_request, directory, key.public, at=clock())
         request = ceremony.request
         require(request.signed_at >= since, "release_key.outdated", cause="too_old")
+
         release = f"{request.product}@{request.version}"
-        metadata_names = [release + SUFFIX, release + COPIES_SUFFIX]
-        check_names([*metadata_names, *(subject.name for subject in files_in(request.artifacts))])
+        bundle_name = release + SUFFIX
+        statement_name = release + COPIES_SUFFIX
+        check_names([bundle_name, statement_name, *(subject.name for subject in files_in(request.artifacts))])
         images = [image.pinned for image in published_images(request, ceremony.policy)]
         are_pinned = all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images)
         require(are_pinned, "sign.input", cause="image")
         copies = _extract_approved_files(incoming, request, Path(scratch))
+
         # The lock covers only the script, so that a caller who stalls a transfer cannot block the others.
         with (directory / "script-lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -92,24 +97,30 @@ def sign_platform_files(
             open_sign_request(sign_request, directory, key.public, at=clock())
             _count_attempt(directory, request)
             log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
-            for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
-                run_script(script, str(argument), name, request, log)
+            for name, copy in copies.items():
+                run_script(script, str(copy), name, request, log)
+            for image in images:
+                run_script(script, image, image, request, log)
+
         try:
             results = [result for name, copy in copies.items() for result in _find_results(name, copy)]
-            check_names([*metadata_names, *(subject.name for subject, _ in results)])
+            shipped = [subject for subject, _ in results]
+            check_names([bundle_name, statement_name, *(subject.name for subject in shipped)])
         except QuorumsealError as error:
             log.write(f"{error} {error.facts}\n")
             raise script_failure("deleted its input file, or created a link or an invalid name") from None
-        shipped = [subject for subject, _ in results]
         log.writelines(f"made {digest_text(subject)} {subject.name}\n" for subject in shipped)
+
         # Verify a third time, because the release could also have been revoked while the script was running.
         open_sign_request(sign_request, directory, key.public, at=clock())
 
         output_files = {subject.name: path for subject, path in results}
-        output_files |= {name: Path(scratch, name) for name in metadata_names}
-        output_files[metadata_names[0]].write_bytes(sign_request.bundle)
-        output_files[metadata_names[1]].write_bytes(write_statement(request, shipped, key))
+        output_files |= {name: Path(scratch, name) for name in (bundle_name, statement_name)}
+        output_files[bundle_name].write_bytes(bundle)
+        signed_statement = write_statement(request, shipped, key)
+        output_files[statement_name].write_bytes(signed_statement)
         write_archive(output_files, output)
+
     return request, shipped, images
 
 
@@ -122,6 +133,7 @@ def _count_attempt(directory: Path, request: Request) -> None:
         next_step = f"Ask the signing host's operator to check {LOG_NAME}. To allow more attempts, they run:"
         command = f"rm {shell_quote(str(counter.absolute()))}"
         raise UserFacingError("sign.script", reason, next_step, cause="attempts", command=command)
+
     counter.parent.mkdir(exist_ok=True)
     replace_file(str(counter), b"." * (attempts + 1))
 
@@ -134,22 +146,27 @@ def _extract_approved_files(incoming: ArchiveReader, request: Request, scratch: 
     """
     approved = {subject.name: subject.digest.sha256 for subject in files_in(request.artifacts)}
     release = f"{request.product} {request.version}"
+
     copies = dict[str, Path]()
-    while found := incoming.find_next(MAX_FILE_BYTES):
-        name, chunks = found
+    while file := incoming.find_next(MAX_FILE_BYTES):
+        name, chunks = file
         if name not in approved or name in copies:
             raise invalid_archive_error(
                 f"{quote_untrusted_name(name)} is not part of {release}, or is in the archive twice"
             )
-        copies[name] = scratch / str(len(copies)) / re.sub(r"[^A-Za-z0-9._+-]", "_", name.rpartition("/")[2])
-        copies[name].parent.mkdir()
-        with copies[name].open("x+b") as copy:
+
+        safe_name = re.sub(r"[^A-Za-z0-9._+-]", "_", name.rpartition("/")[2])
+        path = scratch / str(len(copies)) / safe_name
+        path.parent.mkdir()
+        with path.open("x+b") as copy:
             copy.writelines(chunks)
             copy.seek(0)
             if hashlib.file_digest(copy, "sha256").digest() != approved[name]:
                 raise invalid_archive_error(
                     f"{quote_untrusted_name(name)} does not match the approved file", "artifact.other"
                 )
+        copies[name] = path
+
     if missing := approved.keys() - copies.keys():
         raise invalid_archive_error(
             f"{quote_untrusted_name(min(missing))} of {release} is missing from the archive"
@@ -164,11 +181,13 @@ def _find_results(name: str, copy: Path) -> Iterator[tuple[Subject, Path]]:
     received the approved ``name``.
     """
     require(copy.is_file(), "sign.script", removed=name)
-    parent, slash, last = name.rpartition("/")
+
+    parent, slash, base_name = name.rpartition("/")
     for file in hash_files(find_files([str(copy.parent)]), no_progress):
-        result_name = (
-            last + file.path.removeprefix(copy.name) if file.path.startswith(copy.name) else file.path
-        )
+        if file.path.startswith(copy.name):
+            result_name = base_name + file.path.removeprefix(copy.name)
+        else:
+            result_name = file.path
         result = Subject(name=parent + slash + result_name, digest=Sha256(sha256=file.sha256))
         yield result, copy.parent / file.path
 
@@ -194,14 +213,17 @@ def run_script(script: Path, argument: str, name: str, request: Request, log: IO
     """
     environment = os.environ | {"QUORUMSEAL_PRODUCT": request.product, "QUORUMSEAL_VERSION": request.version}
     command = [str(script.absolute()), argument]
+
     log.write(f"signing {name}\n")
     try:
         child = Popen(command, env=environment, stdin=DEVNULL, stdout=log, stderr=log, start_new_session=True)  # noqa: S603 - The operator configures this script.
     except OSError as error:
         raise script_failure(f"could not be started: {error.strerror}") from None
+
     try:
-        if code := child.wait(MAX_SECONDS):
-            raise script_failure(f"failed with exit code {code} for {quote_untrusted_name(name)}")
+        exit_code = child.wait(MAX_SECONDS)
+        if exit_code != 0:
+            raise script_failure(f"failed with exit code {exit_code} for {quote_untrusted_name(name)}")
     except TimeoutExpired:
         problem = f"took over {MAX_SECONDS:.0f} seconds for {quote_untrusted_name(name)}"
         raise script_failure(problem) from None

@@ -23,14 +23,20 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
     if sys.platform == "linux":  # Other operating systems reject this limit.
         resource.setrlimit(resource.RLIMIT_AS, (_MAX_MEMORY_BYTES, _MAX_MEMORY_BYTES))
+
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
-        for member in (info for info in archive if not info.isdir()):
-            content = archive.extractfile(member) if member.isfile() and not member.issparse() else None
+        for member in archive:
+            if member.isdir():
+                continue
+
+            is_regular = member.isfile() and not member.issparse()
+            content = archive.extractfile(member) if is_regular else None
             header = {"name": member.name.removeprefix("./"), "size": member.size if content else -1}
             sys.stdout.buffer.write(json.dumps(header).encode() + b"\n")
             if content:
                 shutil.copyfileobj(content, sys.stdout.buffer)
             sys.stdout.buffer.flush()
+
     sys.stdin.buffer.read(_MAX_PADDING_BYTES)  # Read the padding, or the sender could get a broken pipe.
 
 

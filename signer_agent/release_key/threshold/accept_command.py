@@ -79,23 +79,27 @@ def run(options: Options) -> int:
     home = AgentHome.find(options.home)
     screen = Screen(sys.stderr if options.json else sys.stdout)
     public_files = {}
+
     with Agent(home, seconds=COMMAND_SECONDS) as agent:
         closed_logs = len(home.read_closed_logs())
         policy = agent.sync().policy
         if options.code is not None:
             position = load_policy(agent.history, policy.digest).position
             check_code_of_log(options.code, agent.replica, covering=position)
+
         for product, key in threshold_keys_of(policy).items():
             if agent.settings.name in key.holders and options.product in (None, product):
                 share = open_share(product, key, agent)
                 acceptance = Acceptance(key=key, policy=policy.digest, closed_logs=closed_logs)
                 _accept(share, acceptance, agent, screen, options)
                 public_files[product] = _write_public_files(share, key, agent, screen)
+
         if not public_files:
             kind = f"key for {options.product}" if options.product else "threshold key"
             reason = f"The policy lists no {kind} that has a share of {agent.settings.name}"
             next_step = "The administrators must sign the policy with the key first. To see the policy, run:"
             raise UserFacingError("share.missing", reason, next_step, command=home.command("policy show"))
+
     if options.json:
         print_json({"done": True, "public_files": public_files})
     elif not home.is_running:
@@ -108,7 +112,8 @@ def run(options: Options) -> int:
 def open_share(product: str, key: ThresholdKey, agent: Agent) -> KeyShare:
     """Return this holder's share of a listed key, after checking that the key depends on that share."""
     files = ShareFiles(agent.home)
-    if (share := files.find_share(key)) is None or share.product != product:
+    share = files.find_share(key)
+    if share is None or share.product != product:
         reason = (
             f"The key for {product} needs a share of {agent.settings.name} that this computer does not have"
         )
@@ -116,16 +121,20 @@ def open_share(product: str, key: ThresholdKey, agent: Agent) -> KeyShare:
         command = agent.home.command("release-key share --restore FILE")
         raise UserFacingError("share.missing", reason, next_step, command=command)
     check_threshold_key(share.organization, product, key)
-    if (before := files.find_acceptance(product)) and before.key == key:
+
+    accepted = files.find_acceptance(product)
+    if accepted and accepted.key == key:
         return share
+
     # A share may have leaked, so it belongs to the first key that listed it, even after it is restored.
-    listed = (
-        old for logged in all_policies(agent.history) for old in threshold_keys_of(logged.policy).values()
-    )
-    is_first = next(old for old in listed if share.public.point in {own.point for own in old.shares}) == key
+    first_key = next(_keys_listing(share, agent.history))
     newest = files.find_newest(product) or share
-    if not is_first or (before and (share.public in before.key.shares or newest.public in before.key.shares)):
+    if first_key != key:
         raise QuorumsealError("share.other_key")
+    shares_in_use = accepted.key.shares if accepted else ()
+    if share.public in shares_in_use or newest.public in shares_in_use:
+        raise QuorumsealError("share.other_key")
+
     if share != newest:  # The older share's key may have been retired.
         file = shell_quote(str(files.path_of(newest.public)))
         reason = "The listed key uses an older share than this computer's newest"
@@ -135,13 +144,23 @@ def open_share(product: str, key: ThresholdKey, agent: Agent) -> KeyShare:
     return share
 
 
+def _keys_listing(share: KeyShare, history: LogHistory) -> Iterator[ThresholdKey]:
+    """Yield the keys in the log's policies that include a share's public point."""
+    for logged in all_policies(history):
+        for key in threshold_keys_of(logged.policy).values():
+            if any(listed.point == share.public.point for listed in key.shares):
+                yield key
+
+
 def _accept(share: KeyShare, acceptance: Acceptance, agent: Agent, screen: Screen, options: Options) -> None:
     files = ShareFiles(agent.home)
     product = share.product
     policies = files.find_policies(product, acceptance.key, agent.history)
-    if not (changes := find_unaccepted(policies, agent.state.policy, product)):
+    changes = find_unaccepted(policies, agent.state.policy, product)
+    if not changes:
         screen.say(Severity.PROVED, f"The policy has nothing new to accept for {product}.")
         return
+
     public = combine_shares(share.organization, product, acceptance.key.shares)
     if policies:
         screen.say(Severity.WAITING, f"Accept these changes for the releases of {product}?")
@@ -152,47 +171,68 @@ def _accept(share: KeyShare, acceptance: Acceptance, agent: Agent, screen: Scree
         screen.add(read_fingerprint(public.fingerprint))
         origin = f"It uses your share from {day_text(share.created_at)}"
         screen.say(Severity.UNKNOWN, f"{origin}. Check that it is the key that your users get.", indent=GAP)
-    if is_replacing := bool((before := files.find_acceptance(product)) and before.key != acceptance.key):
+
+    previous = files.find_acceptance(product)
+    is_replacing = previous is not None and previous.key != acceptance.key
+    if is_replacing:
         screen.say(Severity.WARNING, "It replaces the current key, which can never return.", indent=GAP)
-    _draw_changes(changes, [policy.find_rule(Action.RELEASE, product) for policy in policies], agent, screen)
-    if options.yes and options.code is None and not share.is_demo:
-        reason = "Nothing was accepted, because --yes also requires --code"
-        next_step = (
-            'Add --code with the code that "policy show" prints for a colleague who has checked the keys.'
-        )
-        raise UserFacingError("usage.arguments", reason, next_step)
-    if not options.yes and not is_confirmed("accept"):
-        raise UserFacingError(
-            "prompt.declined", "Canceled. Nothing was accepted", "To accept, run the command again."
-        )
+    old_rules = [policy.find_rule(Action.RELEASE, product) for policy in policies]
+    _draw_conditions(changes, old_rules, screen)
+    _draw_approvers(changes, agent, screen)
+
+    _require_confirmation(share, options)
     if is_replacing:
         rmtree(agent.home.directory / _PUBLIC_KEYS / product, ignore_errors=True)
     files.accept(product, acceptance)
     screen.say(Severity.PROVED, f"Accepted. This holder signs {product} releases that meet these conditions.")
 
 
-def _draw_changes(changes: UnacceptedChanges, rules: list[Rule | None], agent: Agent, screen: Screen) -> None:
+def _require_confirmation(share: KeyShare, options: Options) -> None:
+    if options.yes and options.code is None and not share.is_demo:
+        reason = "Nothing was accepted, because --yes also requires --code"
+        next_step = (
+            'Add --code with the code that "policy show" prints for a colleague who has checked the keys.'
+        )
+        raise UserFacingError("usage.arguments", reason, next_step)
+
+    if not options.yes and not is_confirmed("accept"):
+        raise UserFacingError(
+            "prompt.declined", "Canceled. Nothing was accepted", "To accept, run the command again."
+        )
+
+
+def _draw_conditions(changes: UnacceptedChanges, old_rules: list[Rule | None], screen: Screen) -> None:
     facts = []
     if rule := changes.rule:
-        screen.say(Severity.WARNING if rules else Severity.FACT, f"Rule: {rule_text(rule)}", indent=GAP)
-        facts += [f"Until now: {rule_text(old)}" for old in dict.fromkeys(rules) if old and old != rule]
+        severity = Severity.WARNING if old_rules else Severity.FACT
+        screen.say(severity, f"Rule: {rule_text(rule)}", indent=GAP)
+        for old_rule in dict.fromkeys(old_rules):
+            if old_rule and old_rule != rule:
+                facts.append(f"Until now: {rule_text(old_rule)}")
+
     if terms := changes.terms:
         facts.append(f"The source must be {terms.source}." if terms.source else "No source is required.")
-        facts += [
-            f"Images from {staging} are signed as {location}." for staging, location in sorted(terms.images)
-        ]
-        facts.append(
-            f"{'Other images' if terms.images else 'Images'} are signed under the names in the request."
-        )
+        for staging, location in sorted(terms.images):
+            facts.append(f"Images from {staging} are signed as {location}.")
+        remaining = "Other images" if terms.images else "Images"
+        facts.append(f"{remaining} are signed under the names in the request.")
+
     for fact in facts:
         screen.say(Severity.FACT, fact, indent=GAP)
-    for approver in sorted(changes.approvers, key=lambda found: (found.role, found.name, found.key.id)):
+
+
+def _draw_approvers(changes: UnacceptedChanges, agent: Agent, screen: Screen) -> None:
+    approvers = sorted(
+        changes.approvers, key=lambda approver: (approver.role, approver.name, approver.key.id)
+    )
+    for approver in approvers:
         who = f"The machine signer {approver.name}" if approver.is_machine else approver.name
         screen.say(Severity.FACT, f"{who} approves for {approver.role} with the key", indent=GAP)
         screen.add(_identify(approver, agent.state.policy), indent=GAP)
         for warning in _describe_past(approver, agent.history):
             screen.say(Severity.WARNING, warning, indent=2 * GAP)
-    if changes.approvers:
+
+    if approvers:
         screen.say(Severity.UNKNOWN, _CHECK_KEYS, indent=GAP)
 
 
@@ -211,8 +251,13 @@ def _describe_past(approver: Approver, history: LogHistory) -> Iterator[str]:
     revoked = {stolen.id for logged in all_policies(history) for stolen in logged.policy.revoked_keys}
     if key in revoked or history.find(index_keys.blocked(key)) or history.find(index_keys.carried_block(key)):
         yield "This key was once blocked or revoked, so it may have been stolen."
-    listings = (listings_of(old.policy, old.root) for old in policies_changing(history, key))
-    if others := {name for listed in listings for _, name, own in listed if own.id == key} - {approver.name}:
+
+    owners = set[str]()
+    for logged in policies_changing(history, key):
+        for _, name, listed_key in listings_of(logged.policy, logged.root):
+            if listed_key.id == key:
+                owners.add(name)
+    if others := owners - {approver.name}:
         yield f"An earlier policy listed this key for {all_of(others)}."
 
 
@@ -224,25 +269,28 @@ def _write_public_files(share: KeyShare, key: ThresholdKey, agent: Agent, screen
     public = combine_shares(share.organization, share.product, key.shares)
     waiting = []
     directory = agent.home.directory / _PUBLIC_KEYS / share.product
+
     with suppress(QuorumsealError):
         status = agent.transport.get_release_key_status()
         waiting = [
             holder for holder in status.waiting.get(share.product, ()) if holder.name != share.public.holder
         ]
         contents = open_public_files(share.organization, public, status.certificates.get(key.key, b""))
+
         directory.mkdir(parents=True, exist_ok=True)
         for name, data in contents.items():
             replace_file(str(directory / name), data)
+
         where = f"{all_of(contents)} from {shell_quote(str(directory))}"
         screen.say(
             Severity.PROVED, f"All holders have tested the key {read_fingerprint(public.fingerprint)}."
         )
         screen.add(f"Give your users {where}, through a channel that is separate from your downloads.")
         return [str(directory / name) for name in contents]
-    text = (
-        HoldersAwaitedError(waiting, "The key").reason
-        if waiting
-        else "The holders have not tested the key yet"
-    )
+
+    if waiting:
+        text = HoldersAwaitedError(waiting, "The key").reason
+    else:
+        text = "The holders have not tested the key yet"
     screen.say(Severity.WAITING, f"{text}, so there are no public key files.")
     return []

@@ -45,6 +45,7 @@ def read_share_line(line: str) -> PublicShare:
     if not re.fullmatch(r"[\w-]{128}", encoded, re.ASCII):
         holder = f"the share of {read_name(name)}" if encoded else "a share"
         raise ArgumentTypeError(f'{holder} is incomplete: paste the whole line from "release-key share"')
+
     data = urlsafe_b64decode(encoded)
     return PublicShare(holder=read_name(name), point=data[:32], proof=data[32:])
 
@@ -54,13 +55,16 @@ def propose_threshold_key(options: ThresholdKeyOptions, product: str) -> int:
     with open_agent(options) as agent:
         state = agent.sync_if_possible()
         check_may_propose(agent)
+
         shares = tuple(sorted(options.share, key=lambda share: share.holder))
         key = Key.of(combine_shares(state.root.organization, product, shares))
+
         config = policy_config_of(state.root, state.policy)
-        others = [listed for listed in config.release_keys if product not in listed.products]
-        listed = ReleaseKey(key=key, products=frozenset({product}))
-        if listed not in config.release_keys:
-            config = replace(config, release_keys=(*others, listed))
+        release_key = ReleaseKey(key=key, products=frozenset({product}))
+        if release_key not in config.release_keys:
+            others = [listed for listed in config.release_keys if product not in listed.products]
+            config = replace(config, release_keys=(*others, release_key))
+
         threshold_key = ThresholdKey(key=key.id, shares=shares)
         edits = PolicyEditOptions(threshold_key=threshold_key, is_unattended=options.yes)
         return propose(agent, config, edits, as_json=options.json)

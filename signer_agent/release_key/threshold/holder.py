@@ -89,17 +89,22 @@ class KeyShareHolder:
         self._attempt = None
         permission = self._check(task)
         share = permission.share
-        key = permission.key
+
+        # The first round commits to new nonces.
         if not task.commitments:
             nonces = Nonces(share.secret, _randomness)
             self._attempt = _Attempt(permission=permission, nonces=nonces, started_at=self._now())
             return nonces.commitment
+
+        # The second round uses those nonces, but only for the same message and key.
         if attempt is None or attempt.permission != permission or not self._is_recent(attempt):
             raise QuorumsealError("share.attempt")
-        require(len(task.commitments) == len(key.shares), "share.attempt")
+        require(len(task.commitments) == len(permission.key.shares), "share.attempt")
+
         commitments = dict(enumerate(task.commitments, start=1))
         signing = SigningRound(permission.public.raw, permission.message, commitments)
-        return signing.sign_share(key.shares.index(share.public) + 1, share.secret, attempt.nonces)
+        participant = permission.key.shares.index(share.public) + 1
+        return signing.sign_share(participant, share.secret, attempt.nonces)
 
     def _is_recent(self, attempt: _Attempt) -> bool:
         return timedelta(0) <= self._now() - attempt.started_at <= MAX_NONCE_AGE
@@ -108,15 +113,25 @@ class KeyShareHolder:
         """Update the log, and check that the key is accepted, and that none of its holders is blocked."""
         state = self._agent.sync()
         listed = {key.key: key for key in threshold_keys_of(state.policy).values()}
-        if (key := listed.get(task.key_id)) is None or (share := self._files.find_share(key)) is None:
+        key = listed.get(task.key_id)
+        if key is None:
             raise QuorumsealError("share.missing")
+        share = self._files.find_share(key)
+        if share is None:
+            raise QuorumsealError("share.missing")
+
         public = find_release_key(state.policy, share.product)
         if public is None or Key.of(public).id != key.key:
             raise QuorumsealError("share.other_key")
-        if not (policies := self._files.find_policies(share.product, key, self._agent.history)):
+
+        policies = self._files.find_policies(share.product, key, self._agent.history)
+        if not policies:
             raise QuorumsealError("share.unaccepted", cause="key")
+
         usable = {agent.name for agent in agent_keys_of(state.policy) if agent.key.id not in state.blocked}
-        require(key.holders <= usable, "share.holder_blocked", holders=tuple(sorted(key.holders - usable)))
+        blocked_holders = key.holders - usable
+        require(not blocked_holders, "share.holder_blocked", holders=tuple(sorted(blocked_holders)))
+
         # The organization's name comes from the share, because a new root of trust can change that name.
         messages: tuple[bytes, ...] = (certificate_message(share.organization, public),)
         if task.request_digest:
@@ -131,17 +146,20 @@ class KeyShareHolder:
         state = self._agent.state
         history = self._agent.history
         at = self._now()
+
         release = load_ceremony(history, request)
         require(release.is_committed and release.request.product == share.product, "share.release_invalid")
-        require(
-            validity_of(release, state, history, at=at).condition is Validity.GOOD, "share.release_invalid"
-        )
+        validity = validity_of(release, state, history, at=at)
+        require(validity.condition is Validity.GOOD, "share.release_invalid")
+
         if file := find_lost_objection(self._agent.home, release.request, history):
             raise QuorumsealError("share.rejected", file=str(file))
         vetoes = late_vetoes(release.request, history, state.policy)
         require(not vetoes, "share.release_invalid")
+
         check_may_sign(public, release.ceremony, state.policy, for_demo=share.is_demo)
         check_accepted(release.ceremony, policies, state.blocked)
+
         # Without a recent status, the coordinator could be hiding a revocation of any age.
         status = find_witnessed_status(state, history)
         require(status is not None and at - status.entry.at <= MAX_STATUS_AGE, "share.stale_log")

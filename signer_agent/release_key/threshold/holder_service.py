@@ -70,15 +70,17 @@ def poll(agent: Agent, stop: threading.Event, say: Callable[[Severity, str, str]
     reply = None
     while not stop.is_set():
         request = wire.PollSigningTaskRequest(reply=reply, acceptance=files.digest_acceptances())
-        since = time.monotonic()
+        polled_at = time.monotonic()
         task = agent.transport.poll_signing_task(request)
         reply = None
         holder.discard_expired_nonces()
         if not task.id:  # A coordinator that responds instantly must not cause a busy loop.
-            stop.wait(since + _PAUSE_SECONDS - time.monotonic())
+            stop.wait(polled_at + _PAUSE_SECONDS - time.monotonic())
             continue
+
         try:
-            reply = wire.SigningReply(task_id=task.id, value=holder.answer(task))
+            answer = holder.answer(task)
+            reply = wire.SigningReply(task_id=task.id, value=answer)
             if task.commitments:
                 say(Severity.PROVED, f"This holder takes part in signing {_describe(task, agent)}.", "")
         except QuorumsealError as refusal:

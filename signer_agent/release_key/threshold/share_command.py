@@ -65,47 +65,60 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    files = ShareFiles(home := AgentHome.find(options.home))
+    home = AgentHome.find(options.home)
     with Agent(home, seconds=COMMAND_SECONDS) as agent:
         if options.restore:
             share = _restore(options.restore, options, agent)
             agent.sync_if_possible()
-            keys = (
-                key for old in all_policies(agent.history) for key in threshold_keys_of(old.policy).values()
-            )
             # An interrupted run can leave only the backup. Its operator then still needs the share's line.
-            backup = None if any(share.public in key.shares for key in keys) else options.restore
+            backup = None if _was_ever_listed(share, agent) else options.restore
         else:
             share, backup = _find_or_create(str(options.product), options, agent)
+
     # The share is stored after its backup, so that no crash leaves a share that has never had a backup.
-    files.add_share(share)
-    line = write_share_line(share.public)
-    screen = Screen(sys.stdout)
+    ShareFiles(home).add_share(share)
+
     if options.json:
-        print_json({"done": True, "product": share.product, "share": line})
-        return ExitCode.DONE
+        print_json({"done": True, "product": share.product, "share": write_share_line(share.public)})
+    else:
+        _draw_result(share, backup, home, is_restored=options.restore is not None)
+    return ExitCode.DONE
+
+
+def _was_ever_listed(share: KeyShare, agent: Agent) -> bool:
+    for logged in all_policies(agent.history):
+        if any(share.public in key.shares for key in threshold_keys_of(logged.policy).values()):
+            return True
+    return False
+
+
+def _draw_result(share: KeyShare, backup: Path | None, home: AgentHome, *, is_restored: bool) -> None:
+    screen = Screen(sys.stdout)
     kind = "demo key share" if share.is_demo else "key share"
     day = day_text(share.created_at)
     screen.say(Severity.PROVED, f"This computer has a {kind} for {share.product}, created on {day}.")
     if backup:
         advice = "If you lose both the share and its backup, the key can never sign again."
         screen.say(Severity.WARNING, f"Move {shell_quote(str(backup))} off this computer. {advice}")
-    if (accepted := files.find_acceptance(share.product)) and share.public in accepted.key.shares:
+
+    accepted = ShareFiles(home).find_acceptance(share.product)
+    if accepted and share.public in accepted.key.shares:
         screen.add("The current key uses this share. For a key that replaces it, add --new.")
     elif accepted:
         screen.say(Severity.WARNING, "The current key uses another share, so keep that share's backup too.")
-    if options.restore and backup:
+    if is_restored and backup:
         screen.say(Severity.WARNING, "If this share was ever part of a key, create another one with --new.")
-    if options.restore and not backup:
+
+    if is_restored and not backup:
         screen.command("To start signing again:", home.command("release-key accept"))
     else:
+        line = write_share_line(share.public)
         screen.command("Send this line, which is not secret, to a policy administrator:", line)
         screen.command(
             "The administrator runs this, with one --share for each holder's line:",
             f"quorumseal release-key create --product {share.product} --share LINE",
         )
         screen.command("When the policy lists the key, run:", home.command("release-key accept"))
-    return ExitCode.DONE
 
 
 def _restore(path: Path, options: Options, agent: Agent) -> KeyShare:
@@ -113,7 +126,9 @@ def _restore(path: Path, options: Options, agent: Agent) -> KeyShare:
         raise UserFacingError(
             "usage.arguments", "--restore only restores a share", "Omit --backup and --new."
         )
-    share = read_backup(path, _read_passphrase(options.passphrase_file, is_new=False))
+
+    passphrase = _read_passphrase(options.passphrase_file, is_new=False)
+    share = read_backup(path, passphrase)
     if (share.organization, share.public.holder) != (agent.settings.organization, agent.settings.name):
         reason = f"This backup has the share of {share.public.holder} in {share.organization}"
         raise UserFacingError(
@@ -124,10 +139,10 @@ def _restore(path: Path, options: Options, agent: Agent) -> KeyShare:
 
 def _find_or_create(product: str, options: Options, agent: Agent) -> tuple[KeyShare, Path | None]:
     """Return the newest share for a product or else a new share, and the backup if one was written."""
-    files = ShareFiles(agent.home)
-    backup = options.backup
-    newest = files.find_newest(product)
+    newest = ShareFiles(agent.home).find_newest(product)
     share = None if options.new else newest
+
+    backup = options.backup
     if backup is None or os.path.lexists(backup):
         if share:
             return share, None
@@ -138,35 +153,50 @@ def _find_or_create(product: str, options: Options, agent: Agent) -> tuple[KeySh
         command = agent.home.command(f"release-key share --restore {name}")
         next_step = "Choose another name for the backup. If that file is the backup of this share, run:"
         raise UserFacingError("usage.file", f"{name} already exists", next_step, command=command)
+
     if share is None:
-        policy = agent.sync_if_possible().policy
-        settings = agent.settings
-        if policy.find_rule(Action.RELEASE, product) is None:
-            reason = f"The policy has no product named {product}"
-            command = agent.home.command("policy show")
-            raise UserFacingError("usage.arguments", reason, "To see the products, run:", command=command)
-        secret, public = create_share(settings.organization, product, settings.name, os.urandom)
-        share = KeyShare(
-            organization=settings.organization,
-            product=product,
-            is_demo=is_demo(policy),
-            created_at=max(now(), newest.created_at + timedelta(seconds=1)) if newest else now(),
-            public=public,
-            secret=secret,
-        )
-    write_backup(backup, share, _read_passphrase(options.passphrase_file, is_new=True))
+        share = _create(product, agent, newest)
+    passphrase = _read_passphrase(options.passphrase_file, is_new=True)
+    write_backup(backup, share, passphrase)
     return share, backup
+
+
+def _create(product: str, agent: Agent, newest: KeyShare | None) -> KeyShare:
+    policy = agent.sync_if_possible().policy
+    settings = agent.settings
+    if policy.find_rule(Action.RELEASE, product) is None:
+        reason = f"The policy has no product named {product}"
+        command = agent.home.command("policy show")
+        raise UserFacingError("usage.arguments", reason, "To see the products, run:", command=command)
+
+    secret, public = create_share(settings.organization, product, settings.name, os.urandom)
+    created_at = now()
+    if newest:  # The new share must count as the newest, even if the clock was set back.
+        created_at = max(created_at, newest.created_at + timedelta(seconds=1))
+
+    return KeyShare(
+        organization=settings.organization,
+        product=product,
+        is_demo=is_demo(policy),
+        created_at=created_at,
+        public=public,
+        secret=secret,
+    )
 
 
 def _read_passphrase(file: str | None, *, is_new: bool) -> bytes:
     if file is None and not can_ask():
         reason = "Cannot prompt for the backup's passphrase because standard input is not a terminal"
         raise UserFacingError("usage.no_terminal", reason, "Use a terminal, or add --passphrase-file FILE.")
+
     passphrase = read_passphrase(file, "Passphrase for the backup:")
-    if is_new and len(passphrase) < MIN_PASSPHRASE_BYTES:
+    if not is_new:
+        return passphrase
+
+    if len(passphrase) < MIN_PASSPHRASE_BYTES:
         next_step = f"Use one line with at least {MIN_PASSPHRASE_BYTES} characters."
         raise UserFacingError("usage.arguments", "The passphrase is too short", next_step, cause="passphrase")
-    if is_new and not file and read_passphrase(None, "Repeat it:") != passphrase:
+    if not file and read_passphrase(None, "Repeat it:") != passphrase:
         raise UserFacingError(
             "usage.arguments", "The passphrases do not match", "Try again.", cause="passphrase"
         )

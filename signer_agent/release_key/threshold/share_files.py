@@ -94,28 +94,32 @@ class ShareFiles:
 
     def find_newest(self, product: str) -> KeyShare | None:
         """Return the most recently created of a product's shares."""
-        shares = (
-            share
-            for share in map(self._read_share, self._directory.glob("*.share"))
-            if share.product == product
-        )
+        stored = (self._read_share(path) for path in self._directory.glob("*.share"))
+        shares = (share for share in stored if share.product == product)
         return max(shares, key=lambda share: share.created_at, default=None)
 
     def find_share(self, key: ThresholdKey) -> KeyShare | None:
         """Return this holder's share of a key. A damaged share of another key does not get in the way."""
-        paths = ((self.path_of(public), public) for public in key.shares)
-        found = ((self._read_share(path), public) for path, public in paths if path.exists())
-        return next((share for share, public in found if share.public == public), None)
+        for public in key.shares:
+            path = self.path_of(public)
+            if not path.exists():
+                continue
+            share = self._read_share(path)
+            if share.public == public:
+                return share
+        return None
 
     def add_share(self, share: KeyShare) -> None:
         """Store a share unless it is stored already, and check that it can be read back."""
         self._directory.mkdir(mode=0o700, exist_ok=True)
-        if not (path := self.path_of(share.public)).exists():
+        path = self.path_of(share.public)
+        if not path.exists():
             _write(path, share, replace=False)
         self._read_share(path)
 
     def find_acceptance(self, product: str) -> Acceptance | None:
-        if not (path := self._directory / f"{product}.accepted").exists():
+        path = self._directory / f"{product}.accepted"
+        if not path.exists():
             return None
         with _reading(path, "Delete that file, and then run:", self._home.command("release-key accept")):
             return read_file(read_bytes(str(path), _MAX_FILE_BYTES), Acceptance)
@@ -126,9 +130,14 @@ class ShareFiles:
         closed_logs = len(self._home.read_closed_logs())
         if accepted is None or (accepted.key, accepted.closed_logs) != (key, closed_logs):
             return []
-        found = history.find(index_keys.policy(accepted.policy))
-        entries = find_backward(history, index_keys.POLICIES, after=found[0].position - 1) if found else ()
-        return [LoggedPolicy.of(stored).policy for stored in entries][::-1]
+
+        accepted_entries = history.find(index_keys.policy(accepted.policy))
+        if not accepted_entries:
+            return []
+
+        entries = find_backward(history, index_keys.POLICIES, after=accepted_entries[0].position - 1)
+        newest_first = [LoggedPolicy.of(stored).policy for stored in entries]
+        return list(reversed(newest_first))
 
     def accept(self, product: str, acceptance: Acceptance) -> None:
         _write(self._directory / f"{product}.accepted", acceptance, replace=True)
@@ -136,7 +145,8 @@ class ShareFiles:
     def digest_acceptances(self) -> str:
         """Return a value that changes whenever the operator accepts, and that reveals nothing else."""
         files = sorted(self._directory.glob("*.accepted"))
-        return sha256(repr([(file.name, file.stat().st_mtime_ns) for file in files]).encode()).hexdigest()
+        modified_times = [(file.name, file.stat().st_mtime_ns) for file in files]
+        return sha256(repr(modified_times).encode()).hexdigest()
 
     def path_of(self, public: PublicShare) -> Path:
         return self._directory / f"{public.point.hex()}.share"
@@ -161,7 +171,8 @@ def read_backup(path: Path, passphrase: bytes) -> KeyShare:
     with _reading(path, "Use another copy of the backup."):
         backup = read_file(read_bytes(str(path), _MAX_FILE_BYTES), _Backup)
         try:
-            return read_file(_derive_box(passphrase, backup.salt).decrypt(backup.encrypted), KeyShare)
+            decrypted = _derive_box(passphrase, backup.salt).decrypt(backup.encrypted)
+            return read_file(decrypted, KeyShare)
         except CryptoError:
             reason = f"The passphrase for {shell_quote(str(path))} is incorrect"
             raise UserFacingError(
