@@ -40,12 +40,15 @@ def run(options: Options) -> int:
         file = Path(options.file)
         if os.path.isdir(file):  # noqa: PTH112 - pathlib raises an error if permission is denied
             file /= f"{settings.organization}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
+
         head = write_backup(settings.database, file, settings.organization)
         record_backup(settings.database, settings.organization, datetime.now(UTC))
+
     entries = 0 if head is None else head.state.size
     if options.json:
         print_json({"done": True, "file": str(file), "entries": entries})
         return ExitCode.DONE
+
     screen = Screen(sys.stdout)
     name = shell_quote(str(file))
     screen.say(Severity.FACT, f"Backed up {count_text(entries, 'log entry', 'log entries')} to {name}.")

@@ -46,7 +46,7 @@ from quorumseal.messages.status_size import REVOCATIONS_REFUSED, find_size_warni
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import host_of
 from quorumseal.rpc.transport import PendingPolicyChanges
-from quorumseal.rules.proposals import awaited_signers
+from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.notes import Unreadable
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
@@ -59,9 +59,10 @@ _MIN_FREE_BYTES: Final = 64 << 20
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
     """Check the database, keys, certificate, directories, and process that a data directory refers to."""
-    settings = read_settings(DataDirectory(path=directory, is_named=directory != DataDirectory.usual().path))
+    is_named = directory != DataDirectory.usual().path
+    settings = read_settings(DataDirectory(path=directory, is_named=is_named))
     at = datetime.now(UTC)
-    reported = set[str]()  # The running coordinator and the database checks can report the same problem.
+
     # The screen ends with the first problem. The process is checked last, because the advice to start it
     # helps only when nothing else is wrong.
     parts = (
@@ -72,14 +73,17 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
         _examine_artifacts,
         _examine_process,
     )
+
+    reported = set[str]()  # The running coordinator and the database checks can report the same problem.
     for part in parts:
-        found: list[DiagnosticResult] = []
+        results: list[DiagnosticResult] = []
         try:
-            found.extend(part(settings, at))
+            results.extend(part(settings, at))
         except UserFacingError as error:
-            found.append(result_from_error(settings.directory.complete(error)))
-        yield from (result for result in found if result.message not in reported)
-        reported.update(result.message for result in found)
+            results.append(result_from_error(settings.directory.complete(error)))
+
+        yield from (result for result in results if result.message not in reported)
+        reported.update(result.message for result in results)
 
 
 def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
@@ -91,29 +95,35 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
             "Kill the coordinator's process, and restart the coordinator.",
         )
         return
+
     if health is not None:
         yield from _examine_running(settings, health)
         return
+
     try:
         find_free_port(settings.listen)
     except OSError as error:
         next_step = "Stop the program that uses this port, or change the listen setting."
         reason = os.strerror(error.errno or 0)
         yield failed_check(f"The coordinator cannot listen on {settings.listen}: {reason}", next_step)
+
     command = settings.directory.command("coordinator run")
     next_step = "Start its service if it has one, or run"
     yield failed_check("The coordinator is not running", next_step, command)
 
 
 def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[DiagnosticResult]:
-    yield passed_check(
-        f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}"
-    )
+    role = "active" if health.is_serving else "on standby"
+    yield passed_check(f"The coordinator is {role} at {settings.listen}")
+
     for error in _once_per_address(health.faults):
         yield result_from_error(settings.directory.complete(error))
-    yield from (warning(found.reason, found.next_step, found.command) for found in health.warnings)
+    for error in health.warnings:
+        yield warning(error.reason, error.next_step, error.command)
+
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
+
     tls = read_tls(settings.tls_certificate, settings.tls_key)
     for address in settings.address.split(","):
         yield _try_address(address, tls)
@@ -124,8 +134,9 @@ def _once_per_address(faults: Iterable[UserFacingError]) -> list[UserFacingError
     kept: list[UserFacingError] = []
     for fault in faults:
         is_about_address = fault.command == ADDRESS_COMMAND
-        if not is_about_address or all(fault.next_step != other.next_step for other in kept):
-            kept.append(fault)
+        if is_about_address and any(fault.next_step == other.next_step for other in kept):
+            continue
+        kept.append(fault)
     return kept
 
 
@@ -138,6 +149,7 @@ def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[Diagno
                 "If a failover is in progress, try again in a few seconds. Otherwise, read this "
                 "coordinator's application log to see why it does not take over.",
             )
+
         if rollback := find_rollback(storage, settings.high_water_mark):
             yield result_from_error(settings.directory.complete(rollback))
 
@@ -147,6 +159,7 @@ def _examine_replication(storage: Storage) -> Iterator[DiagnosticResult]:
         synchronous = is_synchronous(connection)
         replicas = count_replicas(connection)
         timeline = find_timeline(connection)
+
     if synchronous and replicas:
         yield passed_check("PostgreSQL replicates synchronously")
     elif synchronous:
@@ -161,6 +174,7 @@ def _examine_replication(storage: Storage) -> Iterator[DiagnosticResult]:
             "synchronous_standby_names, and keep synchronous_commit on."
         )
         yield warning(message, next_step)
+
     if timeline is None:
         message = "PostgreSQL hides its timeline ID, so an in-place point-in-time recovery can go unnoticed"
         yield warning(message, "Allow pg_current_wal_lsn(), or always restore to a new host name.")
@@ -177,6 +191,7 @@ def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols(["h2"])
+
     try:
         with (
             socket.create_connection((host_of(address), port_of(address)), _CONNECT_SECONDS) as connected,
@@ -191,6 +206,7 @@ def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
             f"{address} is not reachable from this computer: {reason}",
             "Check the host name and the firewall, and make sure that a coordinator is running there.",
         )
+
     if tls.is_self_signed and certificate != tls.der:
         next_step = "Configure any proxy for TLS passthrough, and give every standby the same certificate."
         return warning(f"{address} presents a different certificate, which agents will reject", next_step)
@@ -203,20 +219,42 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         with storage.reading() as transaction:
             pending = read_pending(transaction, state, at=at)
             addresses = read_addresses(transaction)
+
         if state is not None:
             with storage.reading(state.size) as transaction:
                 yield from examine_duties(transaction, state, at)
+
         coordinators = storage.coordinators()
         if storage.engines.postgresql:
             yield from _examine_replication(storage)
+
     if state is None:
         yield _check_initial_setup(settings, pending)
         return
+
+    yield from _examine_log_state(settings, state, at)
+    for proposal in pending.proposals:
+        if proposal.policy.log.key != state.policy.log.key:
+            yield from _examine_log_proposal(settings, proposal, state)
+
+    standbys = [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]
+    if standbys:
+        yield passed_check(f"Standby coordinators: {names_text(standbys)}")
+
+    yield from examine_notifications(settings, addresses, state)
+
+
+def _examine_log_state(
+    settings: CoordinatorSettings, state: LogState, at: datetime
+) -> Iterator[DiagnosticResult]:
+    """Check the current policy, and the size of the status file."""
     yield passed_check(f"The log of {settings.organization} has {count_text(state.size, 'entry', 'entries')}")
     yield _check_policy_expiry(state, at)
-    if size := find_size_warning(state):
-        make_result = failed_check if size.code == REVOCATIONS_REFUSED else warning
-        yield make_result(size.reason, size.next_step, size.command)
+
+    if size_warning := find_size_warning(state):
+        make_result = failed_check if size_warning.code == REVOCATIONS_REFUSED else warning
+        yield make_result(size_warning.reason, size_warning.next_step, size_warning.command)
+
     if isinstance(state.settings, Unreadable):
         message = (
             "This version cannot read the policy's settings, so it accepts no releases or policy changes"
@@ -224,35 +262,39 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         yield failed_check(message, "Upgrade Quorumseal on this server.")
     elif state.settings.jobs:
         yield passed_check(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
-    log_key = state.policy.log.key
-    for proposal in (proposal for proposal in pending.proposals if proposal.policy.log.key != log_key):
-        awaited = names_text(awaited_signers(proposal, state), "or")
-        is_new_log = proposal.policy.log.origin != state.policy.log.origin
-        message = (
-            f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"
-        )
-        if is_new_log:
-            yield warning(
-                message, 'Ask each administrator to paste their invitation into "quorumseal join -".'
-            )
-        else:
-            yield warning(message, "Ask them to run", "quorumseal policy sign")
-        if proposal.policy.log.key not in settings.public_log_keys():
-            next_step = "Before they sign, copy the key to this server, and add it to the log_key setting."
-            yield warning("This coordinator does not have the proposed log key", next_step)
-    if standbys := [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]:
-        yield passed_check(f"Standby coordinators: {names_text(standbys)}")
-    yield from examine_notifications(settings, addresses, state)
+
+
+def _examine_log_proposal(
+    settings: CoordinatorSettings, proposal: Proposal, state: LogState
+) -> Iterator[DiagnosticResult]:
+    """Report what a proposal for a new log, or for a new log key, still needs."""
+    awaited = names_text(awaited_signers(proposal, state), "or")
+    if proposal.policy.log.origin != state.policy.log.origin:
+        message = f"The proposal for a new log is waiting for {awaited} to sign"
+        yield warning(message, 'Ask each administrator to paste their invitation into "quorumseal join -".')
+    else:
+        message = f"The proposal for a new log key is waiting for {awaited} to sign"
+        yield warning(message, "Ask them to run", "quorumseal policy sign")
+
+    if proposal.policy.log.key not in settings.public_log_keys():
+        next_step = "Before they sign, copy the key to this server, and add it to the log_key setting."
+        yield warning("This coordinator does not have the proposed log key", next_step)
 
 
 def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:
-    message = f"The initial setup of {settings.organization} is"
+    setup = f"The initial setup of {settings.organization}"
     if pending.proposals:
         awaited = names_text(awaited_signers(pending.proposals[0], None))
-        return warning(f"{message} waiting for {awaited} to sign", "Ask them to run", "quorumseal join")
-    waits = f" waiting for {names_text(pending.invited)} to join" if pending.invited else " not complete"
-    again = settings.directory.command(f"coordinator invite {min(pending.invited, default='NAME')}")
-    return warning(message + waits, "To replace a lost or expired invitation", again)
+        return warning(f"{setup} is waiting for {awaited} to sign", "Ask them to run", "quorumseal join")
+
+    if pending.invited:
+        message = f"{setup} is waiting for {names_text(pending.invited)} to join"
+    else:
+        message = f"{setup} is not complete"
+
+    name = min(pending.invited, default="NAME")
+    command = settings.directory.command(f"coordinator invite {name}")
+    return warning(message, "To replace a lost or expired invitation", command)
 
 
 def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
@@ -264,8 +306,12 @@ def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
 
 def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     sources = map(settings.source_of, settings.log_key)
-    files = [Path(source) for source in sources if not source.startswith(SSH_AGENT)]
-    for path in filter(None, (*files, settings.passphrase_file, settings.tls_key)):
+    secret_files = [Path(source) for source in sources if not source.startswith(SSH_AGENT)]
+    if settings.passphrase_file:
+        secret_files.append(settings.passphrase_file)
+    secret_files.append(settings.tls_key)
+
+    for path in secret_files:
         name = shell_quote(str(path))
         try:
             if path.stat().st_mode & stat.S_IRWXO:  # Group access is allowed, because a service may need it.
@@ -275,6 +321,7 @@ def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagno
             yield failed_check(
                 f"Cannot read {name}: {error.strerror}", "Restore the file, or correct the setting."
             )
+
     for log_key in settings.log_key:
         settings.open_log_key(log_key)
     yield passed_check("The log key can be loaded")
@@ -283,10 +330,12 @@ def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagno
 def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
     tls = read_tls(settings.tls_certificate, settings.tls_key)
     message = f"The TLS certificate is valid until {day_text(tls.expires)}"
-    if tls.expires - at <= _CERTIFICATE_NOTICE:
-        yield (warning if at < tls.expires else failed_check)(
-            message, "Replace the certificate and key files. No restart is needed."
-        )
+    next_step = "Replace the certificate and key files. No restart is needed."
+
+    if at >= tls.expires:
+        yield failed_check(message, next_step)
+    elif tls.expires - at <= _CERTIFICATE_NOTICE:
+        yield warning(message, next_step)
     elif not tls.is_self_signed:
         yield passed_check(message)
 
@@ -294,40 +343,50 @@ def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterato
 def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     """Check the artifact storage. Problems are only warnings, because releases work without it."""
     artifacts = settings.artifacts
-    name = shell_quote(str(settings.artifacts.directory))
+    name = shell_quote(str(artifacts.directory))
     existing = nearest_existing(artifacts.directory)
-    if not (existing.is_dir() and os.access(existing, os.R_OK | os.W_OK | os.X_OK)):
+    is_usable = existing.is_dir() and os.access(existing, os.R_OK | os.W_OK | os.X_OK)
+    if not is_usable:
         next_step = "Make the coordinator's user its owner, or set directory under [artifacts]."
         yield warning(f"Uploads fail, because the coordinator cannot write to {name}", next_step)
-    elif (room := (shutil.disk_usage(existing).free >> 20) - artifacts.min_free_mib) <= 0:
+        return
+
+    free_mib = shutil.disk_usage(existing).free >> 20
+    room_mib = free_mib - artifacts.min_free_mib
+    if room_mib <= 0:
         next_step = "Free up some space, or change directory or keep_days under [artifacts]."
         yield warning(
             f"Uploads are stopped, because less than {artifacts.min_free_mib:,} MiB is free in {name}",
             next_step,
         )
+        return
+
+    try:
+        sizes = artifacts.open_store().list().values()
+    except OSError as error:
+        failure = explain_storage_failure(error)
+        yield warning(failure.reason, failure.next_step)
+        return
+
+    stored = f"{count_text(len(sizes), 'file')} ({sum(sizes) >> 20:,} MiB)"
+    if artifacts.bucket:
+        yield passed_check(f"The artifact storage has {stored} in s3://{artifacts.bucket.location}")
     else:
-        try:
-            sizes = artifacts.open_store().list().values()
-        except OSError as error:
-            failure = explain_storage_failure(error)
-            yield warning(failure.reason, failure.next_step)
-            return
-        stored = f"{count_text(len(sizes), 'file')} ({sum(sizes) >> 20:,} MiB)"
-        rest = (
-            f" in s3://{artifacts.bucket.location}"
-            if artifacts.bucket
-            else f", and room for {room:,} MiB more"
-        )
-        yield passed_check(f"The artifact storage has {stored}{rest}")
+        yield passed_check(f"The artifact storage has {stored}, and room for {room_mib:,} MiB more")
 
 
 def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
-    files = filter(None, (file_of(settings.database), settings.high_water_mark))
-    for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
-        existing = nearest_existing(place)
-        name = shell_quote(str(place))
+    directories = [settings.high_water_mark.parent, *settings.publish_to]
+    if database_file := file_of(settings.database):
+        directories.insert(0, database_file.parent)
+
+    for directory in dict.fromkeys(directories):
+        existing = nearest_existing(directory)
+        name = shell_quote(str(directory))
         free = shutil.disk_usage(existing).free
-        if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
+        is_writable = existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)
+
+        if not is_writable:
             next_step = "Make the coordinator's user the owner of this directory, or configure another one."
             yield failed_check(f"The coordinator cannot write to {name}", next_step)
         elif free < LOW_FREE_BYTES:

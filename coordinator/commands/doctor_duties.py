@@ -35,9 +35,11 @@ def examine_duties(transaction: Transaction, state: LogState, at: datetime) -> I
         record = make_record(ceremonies, state, transaction, {}, at=at, facts=facts)
 
         for step in record.next_steps:
-            is_stuck = step.action is PendingAction.CANNOT_FINISH and not step.is_optional
-            if is_stuck and (suggestion := find_command(step, record, Viewer())):
-                yield warning(explain_duty(step, record, Viewer()).removesuffix("."), *suggestion)
+            if step.action is not PendingAction.CANNOT_FINISH or step.is_optional:
+                continue
+            if suggestion := find_command(step, record, Viewer()):
+                message = explain_duty(step, record, Viewer()).removesuffix(".")
+                yield warning(message, *suggestion)
 
 
 def examine_notifications(

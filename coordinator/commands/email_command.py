@@ -3,7 +3,7 @@
 
 import sys
 from argparse import ArgumentParser
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Set
 from typing import Final
 
 from coordinator.commands.mail_setup import read_named_address
@@ -73,20 +73,25 @@ def run(options: Options) -> int:
 
     if options.json:
         print_json({"done": True, "addresses": addresses})
-        return ExitCode.DONE
+    else:
+        _draw(directory, addresses, known)
+    return ExitCode.DONE
 
+
+def _draw(directory: DataDirectory, addresses: Mapping[str, str], known: Set[str]) -> None:
     screen = Screen(sys.stdout)
     count = count_text(len(addresses), "email address", "email addresses")
     screen.say(Severity.FACT, f"The coordinator has stored {count}.")
     for name, address in sorted(addresses.items()):
         screen.add(f"{name}: {address}")
+
     for name in sorted(addresses.keys() - known):
         screen.say(
             Severity.WARNING, f"{name} is not a member, and gets no email until the policy lists that name."
         )
         screen.command("To delete the address:", directory.command(f"coordinator email --remove {name}"))
+
     screen.command("To check that everyone can be notified:", directory.command("doctor"))
-    return ExitCode.DONE
 
 
 def _check_not_overridden(names: Collection[str], directory: DataDirectory) -> None:

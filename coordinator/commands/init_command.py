@@ -112,6 +112,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="an initial signer and their comma-separated roles (repeatable)",
     )
     parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
+
     key_holders.add_holder_options(parser)
     release_pipeline.add_pipeline_options(parser)
     mail_setup.add_mail_options(parser)
@@ -125,41 +126,62 @@ def run(options: Options) -> int:
     if options.policy is not None and organization != options.organization:
         reason = f"{shell_quote(options.policy)} is for {organization}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")
+
     config = read_policy_config(policy_file)
-    policy = config.settings
-    warnings = notice_texts(find_unused_roles(*preview_first_policy(config, at=datetime.now(UTC))))
+    preview = preview_first_policy(config, at=datetime.now(UTC))
+    warnings = notice_texts(find_unused_roles(*preview))
+
     if options.url and not options.address:
-        options.address = f"{options.url[1]}:{DEFAULT_PORT}"
+        options.address = f"{options.url['host']}:{DEFAULT_PORT}"
+
     with (
         in_directory(options.data_dir) as directory,
         making_directory(directory, organization, options) as settings,
     ):
         write_new_file(directory, POLICY_FILE, policy_file.encode())
-        with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
-            invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
-            mail_setup.set_up_mail(options, invitations, transaction, directory.settings_file)
-            if options.job:
-                voucher = invitations.pop(release_pipeline.JOB_MACHINE).key
-                release_pipeline.enroll_job_machine(transaction, settings, voucher)
+        invitations = _set_up_signers(settings, options)
         with directory.settings_file.open("a") as file:
             file.writelines(_service_settings(options))
-    jobs = (policy.jobs or ()) if options.job else ()
-    workflows = {job.workflow: release_pipeline.write_workflow(job, settings) for job in jobs}
+
+    workflows = {}
+    if options.job:
+        for job in config.settings.jobs or ():
+            workflows[job.workflow] = release_pipeline.write_workflow(job, settings)
+
     if options.json:
-        lines = {name: str(invitation) for name, invitation in invitations.items()}
-        places = {"directory": str(directory.path), "address": settings.address}
         print_json(
-            {"done": True, **places, "invitations": lines, "workflows": workflows, "warnings": warnings}
+            {
+                "done": True,
+                "directory": str(directory.path),
+                "address": settings.address,
+                "invitations": {name: str(invitation) for name, invitation in invitations.items()},
+                "workflows": workflows,
+                "warnings": warnings,
+            }
         )
     else:
         _draw(settings, config, invitations, workflows, warnings, mail=mail_setup.describe_mail(options))
     return ExitCode.DONE
 
 
+def _set_up_signers(settings: CoordinatorSettings, options: Options) -> dict[str, Invitation]:
+    """Store the initial signers in a new database, and return the invitations that the operator must send."""
+    with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
+        signers = store_first_policy_draft(transaction, settings)
+        invitations = invite_all(transaction, settings, signers)
+        mail_setup.set_up_mail(options, invitations, transaction, settings.directory.settings_file)
+
+        if options.job:
+            job_invitation = invitations.pop(release_pipeline.JOB_MACHINE)
+            release_pipeline.enroll_job_machine(transaction, settings, job_invitation.key)
+    return invitations
+
+
 def _service_settings(options: Options) -> Iterator[str]:
     """Yield the tables of ``coordinator.toml`` that enable CI jobs and the dashboard."""
     if options.job:
         yield f'\n[ci]\njob_key = "{JOB_KEY}"\n'
+
     if options.url or options.dashboard:
         yield "\n[dashboard]  # It has no login of its own, so your web server must require one.\n"
     if options.dashboard:
@@ -169,7 +191,8 @@ def _service_settings(options: Options) -> Iterator[str]:
 
 
 def _choose_policy_file(options: Options) -> str:
-    drafting = (
+    """Return the text of the first policy, which is either read from ``--policy`` or drafted."""
+    drafting_options = (
         options.product,
         options.signer,
         options.job,
@@ -178,9 +201,13 @@ def _choose_policy_file(options: Options) -> str:
         options.holder,
         options.holders_as_witnesses,
     )
-    if options.policy is not None and not any(drafting):
+    if options.policy is not None and not any(drafting_options):
         return read_policy_file(options.policy)
-    if options.policy is not None and (options.holder or options.holders_as_witnesses):
+    if options.policy is None and options.product and options.signer:
+        return _draft_policy_file(options)
+
+    has_holder_options = options.holder or options.holders_as_witnesses
+    if options.policy is not None and has_holder_options:
         reason = "With --policy, the key share holders must be listed in the policy file"
         next_step = (
             'For each holder, add a line such as sec-1 = ["holders"] under [machines]. To make them the '
@@ -188,13 +215,17 @@ def _choose_policy_file(options: Options) -> str:
             "--holder or --holders-as-witnesses."
         )
         raise UserFacingError("usage.arguments", reason, next_step)
-    if options.policy is not None or not (options.product and options.signer):
-        reason = "This command needs either both --product and --signer, or --policy alone"
-        command = "quorumseal coordinator init --help"
-        raise UserFacingError("usage.arguments", reason, "To see an example:", command=command)
+
+    reason = "This command needs either both --product and --signer, or --policy alone"
+    command = "quorumseal coordinator init --help"
+    raise UserFacingError("usage.arguments", reason, "To see an example:", command=command)
+
+
+def _draft_policy_file(options: Options) -> str:
     roles_of: dict[str, set[str]] = defaultdict(set)
     for name, roles in options.signer:
         roles_of[name] |= roles
+
     products = list(dict.fromkeys(options.product))
     settings = release_pipeline.suggest_settings(options, products)
     key_holders.check_holder_options(options, roles_of, settings)
@@ -225,31 +256,46 @@ def _draw(
     *,
     mail: str,
 ) -> None:
-    policy = config.settings
     screen = Screen(sys.stdout)
     directory = settings.directory
-    name = settings.organization
     path = shell_quote(str(directory.path))
-    screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
+    screen.say(Severity.FACT, f"Created the coordinator for {settings.organization} in the directory {path}.")
+
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)
     for warning in warnings:
         screen.say(Severity.WARNING, warning)
-    dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
-    screen.say(Severity.FACT, dependency.format(url=policy.status_url))
+
+    if status_url := config.settings.status_url:
+        screen.say(Severity.FACT, _WITH_STATUS_URL.format(url=status_url))
+    else:
+        screen.say(Severity.FACT, _WITHOUT_STATUS_URL)
     screen.say(Severity.FACT, mail)
+
     for file, text in workflows.items():
         sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}\n")
         screen.say(Severity.WAITING, _SET_SOURCE)
+
     screen.line()
-    screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
-    holders = key_holders.select_invitations(config, invitations)
-    servers = policy.publishers | holders.keys()
-    people = (line for name, line in invitations.items() if name not in servers)
-    draw_invitations(screen, people, "join")
-    for name in sorted(policy.publishers & invitations.keys()):
-        screen.line("This one is for a separate server, which will have your registry credentials.")
-        draw_invitations(screen, [invitations[name]], "join --no-passphrase")
-    key_holders.draw_holders(screen, config, holders)
+    _draw_all_invitations(screen, config, invitations)
     screen.line()
     screen.command("Start the coordinator before they join:", directory.command("coordinator run"))
+
+
+def _draw_all_invitations(
+    screen: Screen, config: PolicyConfig, invitations: Mapping[str, Invitation]
+) -> None:
+    """Print the invitations of the people, the publishers, and the key share holders."""
+    publishers = config.settings.publishers
+    holders = key_holders.select_invitations(config, invitations)
+    servers = publishers | holders.keys()
+    people = (invitation for name, invitation in invitations.items() if name not in servers)
+
+    screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
+    draw_invitations(screen, people, "join")
+
+    for name in sorted(publishers & invitations.keys()):
+        screen.line("This one is for a separate server, which will have your registry credentials.")
+        draw_invitations(screen, [invitations[name]], "join --no-passphrase")
+
+    key_holders.draw_holders(screen, config, holders)

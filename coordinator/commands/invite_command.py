@@ -91,15 +91,18 @@ def _register(settings: CoordinatorSettings, storage: Storage, options: Options,
     name = options.name
     auditor = options.auditor
     with storage.writing() as transaction:
-        if not is_created and (name in store_first_policy_draft(transaction, settings)) == auditor:
-            raise _initial_setup_error(settings, name, auditor=auditor)
         if not is_created:
+            initial_signers = store_first_policy_draft(transaction, settings)
+            is_allowed = name not in initial_signers if auditor else name in initial_signers
+            if not is_allowed:
+                raise _initial_setup_error(settings, name, auditor=auditor)
             set_absent(transaction, name, is_absent=False)
         invitations = invite_all(transaction, settings, [name], auditor=auditor)
 
     if options.json:
         print_json({"done": True, "invitation": str(invitations[name])})
         return
+
     screen = Screen(sys.stdout)
     role = " as an auditor" if auditor else ""
     screen.say(Severity.FACT, f"Invited {name} to {settings.organization}{role}.")
@@ -135,6 +138,7 @@ def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: b
     if auditor:
         reason = f"{name} is an initial signer, so they cannot be invited as an auditor"
         return UserFacingError("usage.arguments", reason, "Run the command again without --auditor.")
+
     policy_file = shell_quote(str(settings.directory.path / POLICY_FILE))
     return UserFacingError(
         "usage.arguments",
@@ -148,17 +152,24 @@ def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: b
 def _withdraw(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
     is_created = check_database(settings, storage) is not None
     with storage.writing() as transaction:
-        is_initial = not is_created and name in store_first_policy_draft(transaction, settings)
+        is_initial = False
+        if not is_created:
+            initial_signers = store_first_policy_draft(transaction, settings)
+            is_initial = name in initial_signers
         if is_initial:
             _continue_without(transaction, name)
-        if not (withdraw(transaction, name) or is_initial):
+
+        was_invited = withdraw(transaction, name)
+        if not was_invited and not is_initial:
             next_step = (
                 f'To block keys that are in the policy, members can run "quorumseal key block {name}".'
             )
             raise UserFacingError("invitation.unknown", f"{name} has no invitation to withdraw", next_step)
+
     if as_json:
         print_json({"done": True})
         return
+
     screen = Screen(sys.stdout)
     screen.say(Severity.FACT, f"Withdrew the invitation for {name}.")
     screen.add("Keys that were enrolled with this invitation are now rejected, unless the policy lists them.")

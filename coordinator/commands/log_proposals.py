@@ -27,10 +27,11 @@ def make_log_key(settings: CoordinatorSettings) -> str:
     that was reused.
     """
     name = f"log-{datetime.now(UTC):%Y-%m-%d}-{os.urandom(2).hex()}.key"
-    locked_by = settings.passphrase_file
-    create_key_file(
-        settings.source_of(name), None if locked_by is None else read_passphrase(str(locked_by), "")
-    )
+    passphrase = None
+    if settings.passphrase_file is not None:
+        passphrase = read_passphrase(str(settings.passphrase_file), "")
+
+    create_key_file(settings.source_of(name), passphrase)
     return name
 
 
@@ -48,12 +49,16 @@ def propose_log(storage: Storage, key: Key, *, origin: str) -> Proposal:
     """
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
-        if (head := load_head(transaction)) is None:
+        head = load_head(transaction)
+        if head is None:
             raise QuorumsealError("coordinator.not_set_up")
         discarded, blocked = read_marks(transaction, head.state)
-        if origin != head.state.policy.log.origin:  # The old coordinator may have planted a rival proposal.
+
+        is_new_log = origin != head.state.policy.log.origin
+        if is_new_log:  # The old coordinator may have planted a rival proposal.
             for name in load_membership(transaction).proposals:
                 remove(transaction, StoredProposal, name)
+
         proposal = draft_log_change(
             head.state,
             transaction,

@@ -66,7 +66,8 @@ def set_up_mail(
     options: MailOptions, signers: Collection[str], transaction: Transaction, settings_file: Path
 ) -> None:
     """Store the addresses, and add a mail channel to the settings file. The mail server is not contacted."""
-    if not (options.email or options.smtp or options.smtp_password_file or options.smtp_sender):
+    mail_options = (options.email, options.smtp, options.smtp_password_file, options.smtp_sender)
+    if not any(mail_options):
         return
     if not (options.email and options.smtp):
         reason = "Sending email needs both --email and --smtp"
@@ -82,9 +83,8 @@ def set_up_mail(
     channel = _channel_settings(options, *options.smtp)
     with settings_file.open("a") as file:
         file.write("\n[notifications.mail]\n")
-        file.writelines(
-            f"{key} = {json.dumps(value, ensure_ascii=False)}\n" for key, value in channel.items()
-        )
+        for key, value in channel.items():
+            file.write(f"{key} = {json.dumps(value, ensure_ascii=False)}\n")
 
     # A mistake, such as a missing password file, must fail now and not when the coordinator starts.
     find_settings(settings_file)
@@ -104,7 +104,9 @@ def _channel_settings(options: MailOptions, user: str, server: str) -> dict[str,
         security = SmtpSecurity.STARTTLS
 
     _, first_address = options.email[0]
-    sender = options.smtp_sender or f"quorumseal@{first_address.rpartition('@')[2]}"
+    _, _, domain = first_address.rpartition("@")
+    sender = options.smtp_sender or f"quorumseal@{domain}"
+
     channel = {"kind": "mail", "server": server, "security": str(security), "sender": sender}
     if options.smtp_password_file:
         channel["user"] = user
@@ -116,4 +118,6 @@ def describe_mail(options: MailOptions) -> str:
     """Return the sentence that says who will get email."""
     if not options.email:
         return "Nobody will be notified of requests until you set up a mail server (see --email)."
-    return f"The coordinator will send email to {names_text(sorted(dict(options.email)))}."
+
+    names = sorted({name for name, _ in options.email})
+    return f"The coordinator will send email to {names_text(names)}."

@@ -106,30 +106,28 @@ def making_directory(
 ) -> Iterator[CoordinatorSettings]:
     """Create the keys and the settings file, and yield the settings. If the block fails, delete the files."""
     address, listen = _choose_addresses(layout)
-    if taken := [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]:
+    taken = [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]
+    if taken:
         reason = f"{shell_quote(str(directory.path / taken[0]))} already exists, and will not be overwritten"
         raise UserFacingError(
             "usage.file", reason, "Specify a different directory with --data-dir.", cause="exists"
         )
+
     is_new = not os.path.lexists(directory.path)
     try:
         _make_private_directory(directory.path)
+        settings_text = _settings_text(organization, address, listen, layout)
         # Creating this file claims the directory. If two commands race, the command that fails here must not
         # delete the other command's files.
-        write_new_file(
-            directory, SETTINGS_FILE, _settings_text(organization, address, listen, layout).encode()
-        )
+        write_new_file(directory, SETTINGS_FILE, settings_text.encode())
     except UserFacingError:
         if is_new:
             with suppress(OSError):
                 directory.path.rmdir()
         raise
+
     try:
-        passphrase = read_passphrase(layout.passphrase_file, "") if layout.passphrase_file else None
-        create_key_file(str(directory.path / _LOG_KEY), passphrase)
-        tls = make_self_signed(dict.fromkeys([SERVER_NAME, *map(host_of, address.split(","))]))
-        write_new_file(directory, _TLS_KEY, tls.key)
-        write_new_file(directory, _CERTIFICATE, tls.certificate)
+        _create_keys(directory, address, layout.passphrase_file)
         yield read_settings(directory)
     except BaseException:
         if is_new:
@@ -140,16 +138,30 @@ def making_directory(
         raise
 
 
+def _create_keys(directory: DataDirectory, address: str, passphrase_file: str | None) -> None:
+    """Create the log key, and a TLS key with a self-signed certificate for each host in ``address``."""
+    passphrase = read_passphrase(passphrase_file, "") if passphrase_file else None
+    create_key_file(str(directory.path / _LOG_KEY), passphrase)
+
+    hosts = [SERVER_NAME, *map(host_of, address.split(","))]
+    tls = make_self_signed(dict.fromkeys(hosts))
+    write_new_file(directory, _TLS_KEY, tls.key)
+    write_new_file(directory, _CERTIFICATE, tls.certificate)
+
+
 def open_unused_database(settings: CoordinatorSettings) -> Storage:
     """Open or create the database. Reject it if it has a log, or if another setup has started in it."""
     storage = Storage(settings.database, settings.organization, create=True)
     with ExitStack() as unless_returned:
         unless_returned.callback(storage.close)
+
         with storage.reading() as transaction:
-            if transaction.size or load_membership(transaction).bootstrap is not None:
+            is_used = transaction.size > 0 or load_membership(transaction).bootstrap is not None
+            if is_used:
                 reason = f"Another coordinator for {settings.organization} already uses that database"
                 next_step = "Use an empty database. For a standby, copy the existing data directory instead."
                 raise UserFacingError("usage.file", reason, next_step, cause="exists")
+
         unless_returned.pop_all()
     return storage
 
@@ -183,21 +195,36 @@ def _settings_text(organization: str, address: str, listen: str, layout: LayoutO
         "tls_key": _TLS_KEY,
     }
     lines = {name: _setting_line(name, value) for name, value in values.items()}
-    metrics = _setting_line("metrics", layout.metrics) if layout.metrics else '# metrics = "127.0.0.1:7444"'
-    locked = str(Path(layout.passphrase_file).absolute()) if layout.passphrase_file else None
-    passphrase_file = f"{_setting_line('passphrase_file', locked)}\n" if locked else ""
+
+    metrics = '# metrics = "127.0.0.1:7444"'
+    if layout.metrics:
+        metrics = _setting_line("metrics", layout.metrics)
+
+    passphrase_file = ""
+    if layout.passphrase_file:
+        path = Path(layout.passphrase_file).absolute()
+        passphrase_file = _setting_line("passphrase_file", str(path)) + "\n"
+
     return _SETTINGS.format(**lines, metrics=metrics, passphrase_file=passphrase_file)
 
 
 def _choose_addresses(layout: LayoutOptions) -> tuple[str, str]:
     """Return the ``address`` and ``listen`` settings. By default, only this computer can connect."""
-    first = (layout.address or f"127.0.0.1:{DEFAULT_PORT}").split(",")[0]
-    listen = layout.listen or (first if is_loopback(first) else f"0.0.0.0:{port_of(first)}")
+    addresses = layout.address or f"127.0.0.1:{DEFAULT_PORT}"
+    first_address = addresses.split(",")[0]
+    if layout.listen:
+        listen = layout.listen
+    elif is_loopback(first_address):
+        listen = first_address
+    else:
+        listen = f"0.0.0.0:{port_of(first_address)}"
+
     if layout.address is None and host_of(listen) in LOOPBACK_BY_WILDCARD:
         reason = "Invitations need the coordinator's public address, but --address was not specified"
         raise UserFacingError(
             "usage.arguments", reason, "Specify the address, as in --address coordinator.acme.example."
         )
+
     if port_of(listen) == 0:
         if layout.address is not None:
             reason = "--address cannot be used when --listen has port 0"
@@ -205,6 +232,7 @@ def _choose_addresses(layout: LayoutOptions) -> tuple[str, str]:
         problem = f"Cannot listen on {listen}"
         with on_os_error(problem, "Use an address of this computer.", code="usage.arguments"):
             listen = with_port(listen, find_free_port(listen))
+
     return layout.address or listen, listen
 
 
@@ -226,6 +254,7 @@ def _read_database(text: str) -> str:
         url = urlsplit(text)
     except ValueError:  # For a ValueError, argparse would print the text, which may contain a password.
         raise ArgumentTypeError("expected a URL such as postgresql://USER@HOST/NAME") from None
+
     if url.password or "password" in parse_qs(url.query):
         raise ArgumentTypeError("put the password in ~/.pgpass, because other users can see the command line")
     return locate_database(text, Path())

@@ -51,69 +51,112 @@ class PipelineOptions:
 def add_pipeline_options(parser: ArgumentParser) -> None:
     def add(usage: str, pattern: str, example: str, purpose: str, action: str = "store") -> None:
         def read(text: str) -> re.Match[str]:
-            if found := re.fullmatch(pattern, text.removesuffix("/"), re.ASCII):
-                return found
+            if match := re.fullmatch(pattern, text.removesuffix("/"), re.ASCII):
+                return match
             raise ArgumentTypeError(f"expected a value such as {example}")
 
         name, metavar = usage.split()
         parser.add_argument(name, metavar=metavar, type=read, action=action, help=f"{purpose} ({example})")
 
-    add("--url URL", r"https://([a-z0-9.-]+)(:\d{1,5})?", "https://releases.acme.example", "your web server")
+    add(
+        "--url URL",
+        r"https://(?P<host>[a-z0-9.-]+)(:\d{1,5})?",
+        "https://releases.acme.example",
+        "your web server",
+    )
     add("--dashboard ADDRESS", r"[\w.-]+:\d{1,5}|/[\w./-]+", "127.0.0.1:7446", "a port or Unix socket")
-    add("--job REPO=ID", r"(([^/=]+)/.+)=(\d+)", "github.com/acme/widget=456789", "the CI job's repository")
+
+    add(
+        "--job REPO=ID",
+        r"(?P<repository>(?P<host>[^/=]+)/.+)=(?P<id>\d+)",
+        "github.com/acme/widget=456789",
+        "the CI job's repository",
+    )
     parser.add_argument("--gitlab", action="store_true", help="the host in --job is a self-managed GitLab")
-    add("--account NAME=ID", r"([^=]+)=(\d+)", "alice=583231", "a person who may push tags", "append")
-    location = "'pypi:widget https://pypi.acme.example/simple'"
+    add(
+        "--account NAME=ID",
+        r"(?P<name>[^=]+)=(?P<id>\d+)",
+        "alice=583231",
+        "a person who may push tags",
+        action="append",
+    )
+
     add(
         "--publisher LOCATION",
-        r"(pypi|npm):(\S+) (\S+)",
-        location,
+        r"(?P<registry>pypi|npm):(?P<package>\S+) (?P<url>\S+)",
+        "'pypi:widget https://pypi.acme.example/simple'",
         "a PyPI or npm package and its registry",
     )
 
 
 def suggest_settings(options: PipelineOptions, products: list[str]) -> PolicySettings:
     """Return the first policy's settings, with the status URL, CI job, and target from the options."""
-    job = options.job
-    users = options.account or []
-    package = options.publisher
-    if bool(job) != bool(users) or ((job or package) and len(products) > 1):
+    _check_pipeline_options(options, products)
+
+    accounts = None
+    jobs = None
+    if job := options.job:
+        users = options.account or []
+        accounts = tuple(CiAccount(host=job["host"], name=user["name"], number=user["id"]) for user in users)
+        jobs = (_suggest_job(products[0], job["repository"], job["host"], job["id"]),)
+
+    targets = None
+    if location := options.publisher:
+        targets = (_suggest_target(products[0], location["registry"], location["package"], location["url"]),)
+
+    status_url = f"{options.url[0]}/bundles/status.json" if options.url else None
+    return PolicySettings(status_url=status_url, jobs=jobs, accounts=accounts, targets=targets)
+
+
+def _check_pipeline_options(options: PipelineOptions, products: list[str]) -> None:
+    is_unpaired = bool(options.job) != bool(options.account)
+    needs_one_product = options.job or options.publisher
+    if is_unpaired or (needs_one_product and len(products) > 1):
         reason = "--job and --account must be used together, and --job and --publisher allow one --product"
         raise UserFacingError("usage.arguments", reason, "You can add more products to the policy later.")
-    if job and job[2] not in ("github.com", "gitlab.com") and not options.gitlab:
+
+    if not options.job:
+        return
+    host = options.job["host"]
+    if host not in ("github.com", "gitlab.com") and not options.gitlab:
         next_step = (
             "If it is a self-managed GitLab, add --gitlab. Otherwise, omit --job and --account, and "
             "connect your CI system after the organization is set up."
         )
-        raise UserFacingError("usage.arguments", f"The CI system at {visible(job[2])} is unknown", next_step)
-    accounts = tuple(CiAccount(host=job[2], name=user[1], number=user[2]) for user in users) if job else None
-    return PolicySettings(
-        status_url=f"{options.url[0]}/bundles/status.json" if options.url else None,
-        jobs=(_suggest_job(products[0], *job.groups()),) if job else None,
-        accounts=accounts,
-        targets=(_suggest_target(products[0], *package.groups()),) if package else None,
-    )
+        raise UserFacingError("usage.arguments", f"The CI system at {visible(host)} is unknown", next_step)
 
 
 def _suggest_job(product: str, repository: str, host: str, number: str) -> TrustedCiJob:
     """Return the job for a repository on github.com or on a GitLab server."""
-    provider = "gitlab"
-    issuer = f"https://{host}"
-    workflow = ".gitlab-ci.yml"
     if host == "github.com":
         provider = "github"
         issuer = _GITHUB_ISSUER
         workflow = ".github/workflows/release.yml"
-    place = {"repository": repository, "repository_id": number, "workflow": workflow}
-    return TrustedCiJob(product=product, machine=JOB_MACHINE, provider=provider, issuer=issuer, **place)
+    else:
+        provider = "gitlab"
+        issuer = f"https://{host}"
+        workflow = ".gitlab-ci.yml"
+
+    return TrustedCiJob(
+        product=product,
+        machine=JOB_MACHINE,
+        provider=provider,
+        issuer=issuer,
+        repository=repository,
+        repository_id=number,
+        workflow=workflow,
+    )
 
 
 def _suggest_target(product: str, registry: str, package: str, url: str) -> Target:
     """Return a target for the files that ``python -m build`` or ``npm pack`` creates for a package."""
-    files: tuple[str, ...] = (package.removeprefix("@").replace("/", "-") + "-{version}.tgz",)
+    files: tuple[str, ...]
     if registry == "pypi":
         stem = re.sub(r"[-_.]+", "_", package).lower()
-        files = stem + "-{version}-*.whl", stem + "-{version}.tar.gz"
+        files = (stem + "-{version}-*.whl", stem + "-{version}.tar.gz")
+    else:
+        stem = package.removeprefix("@").replace("/", "-")
+        files = (stem + "-{version}.tgz",)
 
     name = f"{product}-{registry}"
     location = f"{registry}:{package} {url}"
@@ -129,13 +172,20 @@ def enroll_job_machine(transaction: Transaction, settings: CoordinatorSettings, 
     discarded, and no one can use it to read the log or the stored artifacts. ``voucher`` is the key of the
     machine signer's invitation.
     """
-    key = create_key_file(str(settings.directory.path / JOB_KEY), None)
-    keys = key, Ed25519PrivateKey(os.urandom(SECRET_BYTES)), voucher
-    signing, agent, invited = (Key.of(private.public) for private in keys)
+    signing_key = create_key_file(str(settings.directory.path / JOB_KEY), None)
+    agent_key = Ed25519PrivateKey(os.urandom(SECRET_BYTES))
     enrollment = Enrollment(
-        organization=settings.organization, name=JOB_MACHINE, key=signing, agent_key=agent, voucher=invited
+        organization=settings.organization,
+        name=JOB_MACHINE,
+        key=Key.of(signing_key.public),
+        agent_key=Key.of(agent_key.public),
+        voucher=Key.of(voucher.public),
     )
-    envelope = join_envelopes(sign_payload(write_payload(enrollment), private) for private in keys)
+
+    payload = write_payload(enrollment)
+    signed = [sign_payload(payload, key) for key in (signing_key, agent_key, voucher)]
+    envelope = join_envelopes(signed)
+
     members = MemberDirectory(load_membership(transaction), None)
     enroll(transaction, members, envelope, enrollment, at=datetime.now(UTC))
 
@@ -149,4 +199,4 @@ def write_workflow(job: TrustedCiJob, settings: CoordinatorSettings) -> str:
     """
     template = (Path(__file__).with_name("workflows") / f"{job.provider}.yml").read_text()
     values = {"PRODUCT": job.product, "ADDRESS": address_for_jobs(settings)}
-    return re.sub("__([A-Z]+)__", lambda found: values[found[1]], template)
+    return re.sub("__([A-Z]+)__", lambda placeholder: values[placeholder[1]], template)

@@ -8,7 +8,7 @@ that knows about the revocation is offline.
 """
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from hashlib import sha256
@@ -61,15 +61,17 @@ def restore(
     proposal for a new log.
     """
 
-    def check_own(head: LogHead) -> None:
+    def check_log_key(head: LogHead) -> None:
         if has_key and head.state.policy.log.key not in settings.public_log_keys():
             raise other_log_key(settings)
 
     if not files and not discarded:
         with settings.open_database() as storage, storage.reading() as reader:
             return RestoreResult(head=load_head(reader))
+
     if any(map(is_backup, files)):
         check_stopped(settings)  # Fail before the replay, which can take minutes.
+
     configured = read_settings(settings.directory).database
     former = None if configured == settings.database else configured
     now = datetime.now(UTC)
@@ -81,7 +83,7 @@ def restore(
         at=now,
         data_dir=settings.directory.path,
         former_database=former,
-        check_head=check_own,
+        check_head=check_log_key,
         check_stopped=partial(check_stopped, settings),
         restore_signatures=partial(restore_signatures, at=now),
     )
@@ -96,10 +98,11 @@ def continue_without(storage: Storage, names: Sequence[str]) -> None:
         awaited = list_awaited(transaction, load_head(transaction))
         for name in names:
             if name not in awaited:
+                witnesses = names_text(awaited) if awaited else "no witness"
                 raise UserFacingError(
                     "usage.arguments",
-                    f"--without specifies {shell_quote(name)}, but the coordinator is waiting for "
-                    f"{names_text(awaited) if awaited else 'no witness'}",
+                    f"--without specifies {shell_quote(name)}, "
+                    f"but the coordinator is waiting for {witnesses}",
                     "Specify only witnesses that have not connected since the restore. To list them:",
                     command="quorumseal coordinator restore",
                 )
@@ -125,10 +128,12 @@ def check_stopped(settings: CoordinatorSettings) -> None:
 def _organization_of(file: Path) -> str:
     with open_regular_file(str(file)):
         pass  # Opening the file raises a specific error if it cannot be read.
+
     if is_backup(file):
         return organization_of_backup(file)
     if is_transfer_file(str(file)):
         return organization_in(read_transfer_file(str(file)))
+
     reason = f"{shell_quote(str(file))} is neither a backup nor a log export"
     next_step = "To export the log, any member can run:"
     raise UserFacingError("backup.unusable", reason, next_step, command="quorumseal fetch --log FILE")
@@ -156,32 +161,56 @@ def compare_with_published(
     """
     # The files are read first, because a running coordinator may publish newer ones at any time.
     contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
-    failure = unverifiable = None
+
     with settings.open_database() as storage, storage.writing() as writer:
-        if (head := load_head(writer)) is None:
+        head = load_head(writer)
+        if head is None:
             if contents:
                 raise _incomplete(_DESCRIPTION, "the organization's policy")
             return
+
         compared = [(f"{_DESCRIPTION} {shell_quote(str(file))}", data) for file, data in contents.items()]
         for name, data in writer.kv_items(MISSING_STATUS_KIND).items():
             writer.kv_put(MISSING_STATUS_KIND, name, None)
             if not forget_earlier:
                 compared.append((f"{_DESCRIPTION} from an earlier comparison", data))
-        for description, data in compared:
-            try:
-                status = _verify(description, data, head.state)
-            except UserFacingError as error:  # Raising now would roll back the results for the other files.
-                unverifiable = unverifiable or error
-                continue
-            if lost := _find_lost(status, head.state, writer):
-                writer.kv_put(MISSING_STATUS_KIND, sha256(data).hexdigest(), data)
-                failure = failure or _incomplete(description, lost)
-        if failure is not None:
-            withdraw_drafted(writer)
-        elif unverifiable is not None:
-            raise unverifiable
-    if failure is not None:  # This waits until the transaction has stored the file.
-        raise failure
+
+        loss = _record_losses(compared, head.state, writer)
+
+    if loss is not None:  # This waits until the transaction has stored the file.
+        raise loss
+
+
+def _record_losses(
+    status_files: Iterable[tuple[str, bytes]], state: LogState, writer: Transaction
+) -> UserFacingError | None:
+    """Store each status file that reveals a loss, and return the error for the first one, if there is any.
+
+    ``status_files`` has the description and the contents of each file. A loss also withdraws the proposal
+    that the operator drafted.
+
+    Raises:
+        UserFacingError: No file reveals a loss, but one of them cannot be verified.
+    """
+    losses = []
+    unverifiable = []
+    for description, data in status_files:
+        try:
+            status = _verify(description, data, state)
+        except UserFacingError as error:  # Raising now would roll back the results for the other files.
+            unverifiable.append(error)
+            continue
+
+        if lost := _find_lost(status, state, writer):
+            writer.kv_put(MISSING_STATUS_KIND, sha256(data).hexdigest(), data)
+            losses.append(_incomplete(description, lost))
+
+    if losses:
+        withdraw_drafted(writer)
+        return losses[0]
+    if unverifiable:
+        raise unverifiable[0]
+    return None
 
 
 def _read_status_file(file: Path) -> bytes:
@@ -202,6 +231,7 @@ def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
         max_signed_age=timedelta.max,
         max_witnessed_age=timedelta.max,
     )
+
     try:
         return open_status(data, trust)
     except QuorumsealError:
@@ -211,12 +241,16 @@ def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
 def _find_lost(status: VerifiedStatus, state: LogState, reader: Transaction) -> str | None:
     """Describe what the status file contains that is missing from the database, or return None."""
     stored = {outcome.commit for outcome in outcomes_of(state, reader)}
-    if revocations := {outcome.commit for outcome in status.revocations} - stored:
-        return count_text(len(revocations), "revocation or hold", "revocations or holds")
+    lost_revocations = {outcome.commit for outcome in status.revocations} - stored
+    if lost_revocations:
+        return count_text(len(lost_revocations), "revocation or hold", "revocations or holds")
+
     if not reader.find(index_keys.policy(status.policy.digest)):
         return "a policy"
-    if releases := set(status.commits) - stored:
-        return count_text(len(releases), "release", "releases")
+
+    lost_releases = set(status.commits) - stored
+    if lost_releases:
+        return count_text(len(lost_releases), "release", "releases")
     return None
 
 

@@ -102,6 +102,7 @@ class Options(CommandOptions, DataDirOption, LayoutOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("files", nargs="*", metavar="FILE", help="a backup, log exports, or status.json")
+
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--new-log", action="store_true", help="propose a new log with a new log key")
     choice.add_argument(
@@ -111,6 +112,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         metavar="NAME",
         help="stop waiting for this witness; if it later returns with newer entries, writing stops",
     )
+
     parser.add_argument(
         "--discard",
         action="append",
@@ -123,29 +125,22 @@ def add_arguments(parser: ArgumentParser) -> None:
         action="store_true",
         help="continue without the published status.json; a revoked release may verify again",
     )
+
     add_layout_options(parser)
     add_directory_option(parser)
 
 
 def run(options: Options) -> int:
-    # A pattern such as *.transfer also matches the discarded files. A file that is named "database" gets
-    # another spelling, so that it is not mistaken for the current database.
-    files = [file.absolute() if file == DATABASE else file for file in map(Path, options.files)]
-    files = [file for file in files if file not in _discarded(options)]
+    files = _select_files(options)
     if options.discard and not options.new_log:
         reason = "Only a new log can discard entries, because the policy administrators must agree"
         raise UserFacingError("usage.arguments", reason, "Add --new-log.")
+
     with in_directory(options.data_dir) as directory:
         has_settings = os.path.lexists(directory.settings_file)
-        if logs := _backups_and_copies(files):
-            organization = find_organization(logs)
-        elif has_settings and options.database is None:
-            organization = read_settings(directory).organization
-        else:
-            reason = "A new data directory or database needs a backup or a log export, but none was specified"
-            next_step = "Specify a backup or log export as FILE, or an existing directory with --data-dir."
-            raise UserFacingError("usage.arguments", reason, next_step)
+        organization = _choose_organization(directory, files, options, has_settings=has_settings)
         _require_status_file(options, files)
+
         if has_settings:
             settings = _choose_settings(directory, options, organization)
             if options.new_log:
@@ -155,28 +150,51 @@ def run(options: Options) -> int:
         elif options.new_log:
             _begin_in_new_directory(directory, organization, files, options)
         else:
-            named = " ".join(map(shell_quote, _with_status_file(files)))
-            raise UserFacingError(
-                "usage.settings",
-                f"{shell_quote(str(directory.path))} does not contain the coordinator's settings and log key",
-                "Copy the settings and keys back there. If they are permanently lost, propose a new log:",
-                command=f"quorumseal coordinator restore {named} --new-log --address HOST",
-            )
+            raise _missing_settings_error(directory, files)
     return ExitCode.DONE
+
+
+def _select_files(options: Options) -> list[Path]:
+    # A file that is named "database" gets another spelling, so that it is not mistaken for the current
+    # database.
+    files = [file.absolute() if file == DATABASE else file for file in map(Path, options.files)]
+
+    # A pattern such as *.transfer also matches the discarded files.
+    return [file for file in files if file not in _discarded(options)]
+
+
+def _choose_organization(
+    directory: DataDirectory, files: Sequence[Path], options: Options, *, has_settings: bool
+) -> str:
+    if logs := _backups_and_copies(files):
+        return find_organization(logs)
+    if has_settings and options.database is None:
+        return read_settings(directory).organization
+
+    reason = "A new data directory or database needs a backup or a log export, but none was specified"
+    next_step = "Specify a backup or log export as FILE, or an existing directory with --data-dir."
+    raise UserFacingError("usage.arguments", reason, next_step)
+
+
+def _missing_settings_error(directory: DataDirectory, files: Sequence[Path]) -> UserFacingError:
+    file_names = " ".join(map(shell_quote, _with_status_file(files)))
+    return UserFacingError(
+        "usage.settings",
+        f"{shell_quote(str(directory.path))} does not contain the coordinator's settings and log key",
+        "Copy the settings and keys back there. If they are permanently lost, propose a new log:",
+        command=f"quorumseal coordinator restore {file_names} --new-log --address HOST",
+    )
 
 
 def _require_status_file(options: Options, files: Sequence[Path]) -> None:
     """Require the published status file, or ``--no-status``, for any option that can discard log entries."""
-    if not (options.new_log or options.without) or options.no_status or any(map(is_status_file, files)):
+    can_lose_entries = options.new_log or options.without
+    if not can_lose_entries:
         return
-    arguments = [*_with_status_file(files), *(["--new-log"] if options.new_log else [])]
-    given = [
-        *(("--without", name) for name in options.without),
-        *(("--discard", name) for name in options.discard),
-        *(("--address", options.address), ("--listen", options.listen), ("--database", options.database)),
-        *(("--publish-to", options.publish_to), ("--passphrase-file", options.passphrase_file)),
-    ]
-    arguments += [argument for option, value in given if value for argument in (option, value)]
+    if options.no_status or _has_status_file(files):
+        return
+
+    arguments = _with_status_file(files) + _repeat_options(options)
     raise UserFacingError(
         "usage.arguments",
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
@@ -186,12 +204,38 @@ def _require_status_file(options: Options, files: Sequence[Path]) -> None:
     )
 
 
+def _repeat_options(options: Options) -> list[str]:
+    """Return the arguments that repeat the user's options in a suggested command."""
+    given = [
+        *(("--without", name) for name in options.without),
+        *(("--discard", name) for name in options.discard),
+        ("--address", options.address),
+        ("--listen", options.listen),
+        ("--database", options.database),
+        ("--publish-to", options.publish_to),
+        ("--passphrase-file", options.passphrase_file),
+    ]
+
+    arguments = ["--new-log"] if options.new_log else []
+    for option, value in given:
+        if value:
+            arguments += [option, value]
+    return arguments
+
+
+def _has_status_file(files: Sequence[Path]) -> bool:
+    return any(is_status_file(file) for file in files)
+
+
 def _with_status_file(files: Sequence[Path]) -> list[str]:
-    return [*map(str, files), *([] if any(map(is_status_file, files)) else [STATUS_NAME])]
+    names = [str(file) for file in files]
+    if not _has_status_file(files):
+        names.append(STATUS_NAME)
+    return names
 
 
 def _discarded(options: Options) -> list[Path]:
-    return [*map(Path, options.discard)]
+    return [Path(name) for name in options.discard]
 
 
 def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
@@ -202,17 +246,27 @@ def _choose_settings(
     directory: DataDirectory, layout: LayoutOptions, organization: str
 ) -> CoordinatorSettings:
     settings = read_settings(directory)
-    if layout.address or layout.listen or layout.metrics or layout.publish_to or layout.passphrase_file:
+
+    new_directory_options = (
+        layout.address,
+        layout.listen,
+        layout.metrics,
+        layout.publish_to,
+        layout.passphrase_file,
+    )
+    if any(new_directory_options):
         file = shell_quote(str(directory.settings_file))
         reason = f"{file} already exists, so --database is the only setting that this command can change"
         next_step = "Edit the settings file, or specify a new directory with --data-dir."
         raise UserFacingError("usage.arguments", reason, next_step)
+
     if organization != settings.organization:
         reason = (
             f"That file has the log of {organization}, but this coordinator serves {settings.organization}"
         )
         next_step = "Specify a different file, or a different directory with --data-dir."
         raise UserFacingError("coordinator.other_organization", reason, next_step)
+
     if layout.database in (None, settings.database):
         return settings
     check_stopped(settings)
@@ -223,9 +277,11 @@ def _restore_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], options: Options
 ) -> RestoreResult:
     restored = restore(settings, _backups_and_copies(files), _discarded(options), has_key=not options.new_log)
-    if settings.database != (former := read_settings(settings.directory).database):
+
+    former_database = read_settings(settings.directory).database
+    if settings.database != former_database:
         change_setting(settings.directory, "database", settings.database)
-        abandon_database(former)
+        abandon_database(former_database)
     return restored
 
 
@@ -238,15 +294,22 @@ def _begin_in_place(settings: CoordinatorSettings, files: Sequence[Path], option
     check_stopped(settings)
     restored = _restore_in_place(settings, files, options)
     _require_state(restored)
+
     if options.discard:  # With its key, the old log could continue although no administrator has agreed.
-        change_setting(settings.directory, "log_key", [make_log_key(settings)])
+        new_key = make_log_key(settings)
+        change_setting(settings.directory, "log_key", [new_key])
+
     with _explaining(restored, "no new log was proposed"):
         compare_with_published(settings, files, forget_earlier=options.no_status)
+
     if not options.discard:  # The administrators may prefer to wait for the lost entries.
         existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
-        change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
+        new_key = make_log_key(settings)
+        change_setting(settings.directory, "log_key", [*existing_keys, new_key])
+
     settings = read_settings(settings.directory)
-    _report_new_log(settings, restored, _propose_new_log(settings), files, as_json=options.json)
+    policy = _propose_new_log(settings)
+    _report_new_log(settings, restored, policy, files, as_json=options.json)
 
 
 def _begin_in_new_directory(
@@ -257,12 +320,15 @@ def _begin_in_new_directory(
             open_unused_database(settings).close()
         restored = restore(settings, _backups_and_copies(files), _discarded(options), has_key=False)
         _require_state(restored)
+
         try:
             compare_with_published(settings, files, forget_earlier=options.no_status)
         except UserFacingError as error:
             error.lead = "No new log was proposed"
             raise
+
         policy = _propose_new_log(settings)
+
     _report_new_log(settings, restored, policy, files, as_json=options.json)
 
 
@@ -276,7 +342,8 @@ def _require_state(restored: RestoreResult) -> LogState:
 def _propose_new_log(settings: CoordinatorSettings) -> Policy:
     key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
     with settings.open_database() as storage:
-        return propose_log(storage, key, origin=origin_of(settings.organization, key)).policy
+        proposal = propose_log(storage, key, origin=origin_of(settings.organization, key))
+    return proposal.policy
 
 
 @contextmanager
@@ -299,21 +366,34 @@ def _continue_log(settings: CoordinatorSettings, files: Sequence[Path], options:
             continue_without(storage, options.without)
         with storage.reading() as transaction:
             awaited = list_awaited(transaction, restored.head)
+
     if options.json:
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
-        return
+    else:
+        _draw_continued_log(settings, restored, files, excused=options.without, awaited=awaited)
+
+
+def _draw_continued_log(
+    settings: CoordinatorSettings,
+    restored: RestoreResult,
+    files: Sequence[Path],
+    *,
+    excused: Sequence[str],
+    awaited: Sequence[str],
+) -> None:
     screen = Screen(sys.stdout)
     directory = settings.directory
     database = shell_quote(address_of(settings.database))
     screen.say(Severity.FACT, f"The database {database} now has {_entries_text(restored)}.")
     for text in _former_text(restored):
         screen.add(text)
-    if options.without:
-        absent = names_text(options.without)
-        screen.say(Severity.WARNING, f"The coordinator no longer waits for {absent}. {_RISK}")
+
+    if excused:
+        screen.say(Severity.WARNING, f"The coordinator no longer waits for {names_text(excused)}. {_RISK}")
         _warn_if_not_compared(screen, files)
     if awaited:
         _draw_wait(screen, directory, awaited)
+
     if is_stopped(settings):
         screen.command("To start the coordinator:", directory.command("coordinator run"))
     else:
@@ -327,12 +407,14 @@ def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str])
         "The coordinator is read-only until they connect. Once it is running, ask each witness to run any "
         'command that connects to it, such as "quorumseal list".'
     )
+
     screen.line()
     screen.command(
         "If a witness is unreachable, download the published status.json to the current directory, stop "
         "the coordinator, and propose a new log to the policy administrators:",
         directory.command("coordinator restore status.json --new-log"),
     )
+
     # If several witnesses are missing, naming one here would suggest giving up on that particular witness.
     name = shell_quote(awaited[0]) if len(awaited) == 1 else "NAME"
     screen.command(
@@ -343,7 +425,7 @@ def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str])
 
 
 def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
-    if not any(map(is_status_file, files)):
+    if not _has_status_file(files):
         screen.say(
             Severity.WARNING,
             "You did not specify the published status.json, so a lost revocation could go unnoticed. "
@@ -360,41 +442,58 @@ def _report_new_log(
     as_json: bool,
 ) -> None:
     state = _require_state(restored)
-    key = fingerprint(settings.public_log_keys()[-1])
-    lines = make_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
+    key_fingerprint = fingerprint(settings.public_log_keys()[-1])
+    members = [key.name for key in agent_keys_of(state.policy)]
+    invitations = make_invitations(settings, members)
+
     if as_json:
-        invitations = {name: str(invitation) for name, invitation in lines.items()}
-        proposed = {"proposed": key, "invitations": invitations, "discarded": sorted(discarded_of(policy))}
+        proposed = {
+            "proposed": key_fingerprint,
+            "invitations": {name: str(invitation) for name, invitation in invitations.items()},
+            "discarded": sorted(discarded_of(policy)),
+        }
         print_json({**_restored_json(settings, restored, files), **proposed})
         return
+
     screen = Screen(sys.stdout)
     screen.say(
         Severity.WAITING,
         f"Proposed a new log for {settings.organization}. It must be approved by {root_text(state.root)}.",
     )
-    last_entry_at = time_text(state.witness_state.at)
-    screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")
-    screen.add("If you left out a member's log export, run this command again with it before anyone signs.")
-    screen.add("Requests that were open must be submitted again in the new log.")
-    if lost := dict.fromkeys(loss_texts([loss for loss in restored.losses if not loss.keys])):
-        screen.say(Severity.WARNING, f"It also discards: {'; '.join(lost)}.")
-    if versions := sorted(discarded_of(policy)):
-        screen.say(Severity.FACT, f"It marks these versions as having lost a decision: {all_of(versions)}.")
-    names = (signer.name for signer in policy.signers)
-    carried = blocks_of(policy) - state.blocked
-    if owners := [name for name in names if carried & keys_of(name, policy, state.root)]:
-        screen.say(Severity.FACT, f"It keeps the discarded history's key blocks, for {all_of(owners)}.")
+    _draw_losses(screen, restored, state, policy)
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)
+
     screen.line()
     screen.line("Send each member their invitation. It points their agent to this server.")
-    draw_invitations(screen, lines.values())
-    screen.command("Read the new log key's fingerprint to the administrators:", key)
+    draw_invitations(screen, invitations.values())
+    screen.command("Read the new log key's fingerprint to the administrators:", key_fingerprint)
     screen.line()
     screen.command("Start the coordinator before they join:", settings.directory.command("coordinator run"))
+
+
+def _draw_losses(screen: Screen, restored: RestoreResult, state: LogState, policy: Policy) -> None:
+    """Print what a new log discards, and what its policy keeps from the discarded history."""
+    last_entry_at = time_text(state.witness_state.at)
+    screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")
+    screen.add("If you left out a member's log export, run this command again with it before anyone signs.")
+    screen.add("Requests that were open must be submitted again in the new log.")
+
+    losses = [loss for loss in restored.losses if not loss.keys]
+    if descriptions := dict.fromkeys(loss_texts(losses)):
+        screen.say(Severity.WARNING, f"It also discards: {'; '.join(descriptions)}.")
+
+    if versions := sorted(discarded_of(policy)):
+        screen.say(Severity.FACT, f"It marks these versions as having lost a decision: {all_of(versions)}.")
+
+    kept_blocks = blocks_of(policy) - state.blocked
+    names = (signer.name for signer in policy.signers)
+    owners = [name for name in names if kept_blocks & keys_of(name, policy, state.root)]
+    if owners:
+        screen.say(Severity.FACT, f"It keeps the discarded history's key blocks, for {all_of(owners)}.")
 
 
 def _entries_text(restored: RestoreResult) -> str:

@@ -58,7 +58,9 @@ def run(options: Options) -> int:
             if state is None or state.policy.log.key not in keys:
                 reason = "The policy administrators have not yet signed the first policy of this log"
                 raise UserFacingError("coordinator.not_set_up", reason, "Try again after they have signed.")
-            if len(keys) > 1 and keys[-1] == state.policy.log.key and options.key is None:
+
+            is_new_key_approved = len(keys) > 1 and keys[-1] == state.policy.log.key
+            if is_new_key_approved and options.key is None:
                 _retire(settings, as_json=options.json)
             else:
                 _propose(settings, storage, state, options.key, as_json=options.json)
@@ -71,19 +73,27 @@ def _propose(
     """Propose a new log key. A repeated run reuses the key, in case a policy change voided the proposal."""
     if given is not None:
         source = resolve_source(given, Path.cwd())
+    elif len(settings.log_key) > 1:
+        source = settings.log_key[-1]
     else:
-        source = settings.log_key[-1] if len(settings.log_key) > 1 else make_log_key(settings)
-    if settings.open_log_key(source).public.id in {key.id for key in state.policy.keys}:
+        source = make_log_key(settings)
+
+    key_id = settings.open_log_key(source).public.id
+    if any(listed.id == key_id for listed in state.policy.keys):
         raise UserFacingError("usage.arguments", "The policy already lists that key", "Use a different key.")
+
     source = make_hybrid(settings, source)
     key = Key.of(read_public_key(settings.source_of(source)))
+
     # Update the settings first, so that the administrators never approve a key that the coordinator lacks.
     other_keys = [log_key for log_key in settings.log_key if log_key != source]
     change_setting(settings.directory, "log_key", [*other_keys, source])
     propose_log(storage, key, origin=state.policy.log.origin)
+
     if as_json:
         print_json({"done": True, "proposed": fingerprint(key), "key": settings.source_of(source)})
         return
+
     screen = Screen(sys.stdout)
     screen.say(Severity.WAITING, f"Proposed a new log key. It must be approved by {root_text(state.root)}.")
     screen.facts([("Fingerprint", fingerprint(key)), ("Key", shell_quote(settings.source_of(source)))])
@@ -96,10 +106,12 @@ def _propose(
 def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
     *former, current = settings.log_key
     change_setting(settings.directory, "log_key", current)
+
     retired = [settings.source_of(log_key) for log_key in former]
     if as_json:
         print_json({"done": True, "key": settings.source_of(current), "retired": retired})
         return
+
     screen = Screen(sys.stdout)
     screen.say(Severity.FACT, "The new key now signs the log, and is the only log key in the settings.")
     screen.facts(("Destroy this old key", shell_quote(source)) for source in retired)

@@ -51,8 +51,11 @@ def notify_systemd(*lines: str) -> None:
     address = os.environ.get("NOTIFY_SOCKET", "")
     if not address.startswith(("/", "@")):
         return
+
     # The name of an abstract socket starts with a NUL byte, which the environment variable writes as @.
-    address = "\0" + address[1:] if address.startswith("@") else address
+    if address.startswith("@"):
+        address = "\0" + address.removeprefix("@")
+
     with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
         notify_socket.sendto("\n".join(lines).encode(), os.fsencode(address))
 
@@ -74,13 +77,17 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
-        return (_check if options.check else _serve)(read_settings(directory), as_json=options.json)
+        settings = read_settings(directory)
+        if options.check:
+            return _check(settings, as_json=options.json)
+        return _serve(settings, as_json=options.json)
 
 
 def _check(settings: CoordinatorSettings, *, as_json: bool) -> int:
     from coordinator.server.coordinator import check_settings
 
     check_settings(settings)
+
     if as_json:
         sys.stdout.write(json.dumps({"done": True}) + "\n")
     else:
@@ -95,6 +102,7 @@ def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:
     except UserFacingError as error:
         if as_json or settings.log_format is LoggingFormat.TEXT:
             raise
+
         # A log collector expects JSON on every line, so an error screen would be unreadable to it.
         next_step = settings.directory.complete(error).to_json()["next_step"]
         _log.critical("%s. %s", error, next_step, extra=log_fields(reason=error))
@@ -111,10 +119,12 @@ def _serve_until_stopped(settings: CoordinatorSettings, *, as_json: bool) -> int
         signals: list[int] = []
         for stop_signal in (signal.SIGTERM, signal.SIGINT):
             signal.signal(stop_signal, lambda number, _: signals.append(number))
+
         _announce(settings, coordinator, as_json=as_json)
         while coordinator.is_alive and not signals:
             time.sleep(_POLL_SECONDS)
         notify_systemd("STOPPING=1")
+
     if isinstance(coordinator.writer.failure, QuorumsealError):
         raise coordinator.writer.failure
     if not signals:
@@ -128,16 +138,20 @@ def _serve_until_stopped(settings: CoordinatorSettings, *, as_json: bool) -> int
 def _announce(settings: CoordinatorSettings, coordinator: "Coordinator", *, as_json: bool) -> None:
     is_serving = coordinator.writer.is_serving
     is_created = coordinator.writer.head is not None
-    status = f"The coordinator for {settings.organization} is {'active' if is_serving else 'on standby'}"
     notify_systemd("READY=1")
+
     if as_json:  # Print a single line, so that another program can read it while the server keeps running.
         places = {"listening": coordinator.listening, "health": coordinator.monitored}
         sys.stdout.write(json.dumps({"done": True, "serving": is_serving, **places}) + "\n")
         sys.stdout.flush()
         return
+
+    role = "active" if is_serving else "on standby"
+    status = f"The coordinator for {settings.organization} is {role}"
     if settings.log_format is LoggingFormat.JSON:
         _log.info("%s at %s.", status, coordinator.listening)
         return
+
     screen = Screen(sys.stdout)
     screen.say(Severity.FACT, f"{status} at {coordinator.listening}.")
     if is_serving and not is_created:

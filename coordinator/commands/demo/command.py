@@ -56,17 +56,26 @@ def run(options: Options) -> int:
     if options.file is not None:
         with reading(options.file):
             os.stat(options.file)  # noqa: PTH116 - pathlib treats "" as the current directory
+
     stream = sys.stderr if options.json else sys.stdout
     with _keeping_only_on_success() as kept, open_computers(kept, stream) as computers:
-        file = Path(options.file).absolute() if options.file else write_sample(kept, "widget", "1.0.0")
-        story = Story(computers, file, kept, is_interactive=can_ask() and not options.yes)
+        if options.file:
+            file = Path(options.file).absolute()
+        else:
+            file = write_sample(kept, "widget", "1.0.0")
+
+        is_interactive = can_ask() and not options.yes
+        story = Story(computers, file, kept, is_interactive=is_interactive)
         story.play(is_sample=options.file is None)
         if options.explore:
             _explore(computers, Screen(stream), story.find_dashboard())
-    verify = f"quorumseal verify {' '.join(map(shell_quote, [str(file), *story.proof]))}"
+
+    arguments = " ".join(map(shell_quote, [str(file), *story.proof]))
+    verify = f"quorumseal verify {arguments}"
     if options.json:
         print_json({"done": True, "directory": str(kept), "bundle": str(story.bundle), "verify": verify})
         return ExitCode.DONE
+
     screen = Screen(stream)
     screen.line()
     screen.say(Severity.PROVED, "The demo is complete. Its programs have stopped, and its keys are deleted.")
@@ -80,11 +89,14 @@ def _explore(computers: Computers, screen: Screen, dashboard: str) -> None:
     screen.say(Severity.WAITING, "The demo keeps running until you press Ctrl+C.")
     screen.command("The dashboard is at:", dashboard)
     _draw_path(screen)
+
     alice = f"quorumseal list --home {shell_quote(str(computers.directory / 'alice'))}"
     screen.command("To act as alice, or as anyone else, run commands like this in another terminal:", alice)
+
     with suppress(KeyboardInterrupt):
         # Without a display, a text browser would take over the terminal.
-        if sys.platform == "darwin" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
+        has_display = sys.platform == "darwin" or "DISPLAY" in os.environ or "WAYLAND_DISPLAY" in os.environ
+        if has_display:
             webbrowser.open(dashboard)
         signal.pause()
 

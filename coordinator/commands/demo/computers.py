@@ -38,6 +38,7 @@ class Computers:
     def run_together(self, commands: Mapping[str, Sequence[str]]) -> dict[str, str]:
         """Run one command on each of several computers at once, and return their outputs."""
         waiting = {name: self._start(name, arguments, log=name) for name, arguments in commands.items()}
+
         while waiting:  # The processes may wait for each other, so poll all of them to notice a failure.
             time.sleep(POLL_SECONDS)
             for name, process in list(waiting.items()):
@@ -46,6 +47,7 @@ class Computers:
                     del waiting[name]
                 elif exit_code is not None:
                     self.fail(name)
+
         return {name: self.read_log(f"{name}.out") for name in commands}
 
     def show_result(
@@ -59,20 +61,24 @@ class Computers:
     ) -> None:
         """Run a command, require this exit code, and show the first paragraphs of its screen."""
         # A pseudo-terminal makes the command use colors and the width of the user's terminal.
-        ours, theirs = os.openpty() if self.stream.isatty() else os.pipe()
-        with open(ours, "rb", buffering=0) as output:  # noqa: PTH123 - this is a file descriptor
-            with open(theirs, "wb"):  # noqa: PTH123
-                process = self._start(name, arguments, log=name, cwd=cwd, output=theirs)
+        read_end, write_end = os.openpty() if self.stream.isatty() else os.pipe()
+        with open(read_end, "rb", buffering=0) as output:  # noqa: PTH123 - this is a file descriptor
+            with open(write_end, "wb"):  # noqa: PTH123
+                process = self._start(name, arguments, log=name, cwd=cwd, output=write_end)
+
             printed = b""
             with suppress(OSError):  # A pseudo-terminal reports its end as an error.
                 while chunk := output.read(1 << 16):
                     printed += chunk
+
         text = printed.decode(errors="replace").replace("\r\n", "\n")
         if process.wait() != exit_code:
             self.show_output(text)
             self.fail(name)
+
         result = text.partition("\nTo ")[0]  # The user could not run the next commands that follow.
-        self.show_output("\n\n".join(result.split("\n\n")[:paragraphs]))
+        first_paragraphs = result.split("\n\n")[:paragraphs]
+        self.show_output("\n\n".join(first_paragraphs))
 
     def show_output(self, text: str) -> None:
         """Show a program's output, indented below its command."""
@@ -119,6 +125,7 @@ class Computers:
             "PAGER": "cat",
             "COLUMNS": str(shutil.get_terminal_size().columns - len(_INDENT)),
         }
+
         with (
             Path(os.devnull).open("rb") as no_input,
             (self.directory / f"{log}.out").open("wb") as output_log,
@@ -126,9 +133,14 @@ class Computers:
         ):
             if stdin is None:
                 stdin = no_input.fileno()
-            streams = (stdin, output or output_log.fileno(), output or error_log.fileno())
+            stdout = output or output_log.fileno()
+            stderr = output or error_log.fileno()
+
             launch = Launch(
-                arguments=arguments, directory=cwd or self.directory, variables=variables, streams=streams
+                arguments=arguments,
+                directory=cwd or self.directory,
+                variables=variables,
+                streams=(stdin, stdout, stderr),
             )
             return start_process(launch, self._processes)
 

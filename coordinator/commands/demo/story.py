@@ -85,58 +85,71 @@ class Story:
         self._file = file
         self._kept = kept
         self._is_interactive = is_interactive
+        self._part = 0
+
         self._product, version = name_release(file.name)
         self._release = f"{self._product}@{version}"
-        self._part = 0
         self.bundle = kept / f"{self._release}.quorumseal.json"
         self.proof = ["--bundle", str(self.bundle), "--trust", str(kept / "trust.json"), "--allow-demo"]
 
     def play(self, *, is_sample: bool) -> None:
         # The later releases are samples, which must not be compared with a user's own file.
-        sample = "gadget" if self._product == "widget" and not is_sample else "widget"
+        is_name_taken = self._product == "widget" and not is_sample
+        sample = "gadget" if is_name_taken else "widget"
+
         self._create_organization(sorted({self._product, sample}))
         self._create_threshold_key()
         self._release_and_verify()
         if not is_sample:
             self._release_baseline(f"{sample}@1.0.0")
+
         late = f"{sample}@1.1.0"
         hotfix = f"{sample}@1.0.1"
         self._start_timers(late, hotfix)
         self._reject_tampered(sample)
         self._check_threshold_signature()
+
         self._begin_part("The request that nobody approves times out")
         self._show_result("alice", "wait", late, exit_code=ExitCode.REFUSED)
+
         self._ratify(hotfix)
+
         self._begin_part("The audit verifies the whole log, and lists the emergency as an exception")
         self._show_result("erin", "audit", "check", exit_code=ExitCode.REFUSED, paragraphs=2)
 
     def find_dashboard(self) -> str:
         """Return the dashboard's URL, which has a port that the system chose."""
         log = self._computers.read_log(f"{_OPERATOR}-service.err")
-        if not (found := re.search(r"dashboard is available at (\S+)", log)):
+        match = re.search(r"dashboard is available at (\S+)", log)
+        if match is None:
             self._computers.fail(f"{_OPERATOR}-service")
-        return found[1]
+        return match[1]
 
     def _create_organization(self, products: Sequence[str]) -> None:
         computers = self._computers
         self._begin_part("Five signers join a coordinator, each with a signer agent and a key")
         self._say("A release needs 2 of 3 engineers (alice, bob, carol), security (dan), and release (erin).")
         self._say("An emergency needs one engineer and security, and can be vetoed for 5 seconds.")
-        (computers.directory / "policy.toml").write_text(_POLICY.format(products=json.dumps(products)))
+
+        policy = _POLICY.format(products=json.dumps(products))
+        (computers.directory / "policy.toml").write_text(policy)
         ports = "--listen", "127.0.0.1:0", "--dashboard", "127.0.0.1:0"
         created = computers.run(
             _OPERATOR, "coordinator", "init", "acme", "--policy", "policy.toml", *ports, "--json"
         )
+
         server = computers.serve(_OPERATOR, "coordinator", "run")
         while not computers.read_log(f"{_OPERATOR}-service.out"):
             if server.poll() is not None:
                 computers.fail(f"{_OPERATOR}-service")
             time.sleep(_POLL_SECONDS)
+
         invitations = json.loads(created)["invitations"]
         enroll = "--no-passphrase", "--yes", "--no-wait", "--json"
         enrolled = computers.run_together(
             {name: ["join", line, *enroll] for name, line in invitations.items()}
         )
+
         # The agent that enrolled last reports the verification code, and the others check it.
         code = max(json.loads(output)["code"] or "" for output in enrolled.values())
         computers.run_together({name: ["join", "--yes", "--code", code] for name in invitations})
@@ -145,29 +158,36 @@ class Story:
         computers = self._computers
         product = ("--product", self._product)
         self._say("alice, dan, and erin each create one share of the threshold release key.")
+
         (computers.directory / "passphrase").write_text("only for this demo\n")
         share = "release-key", "share", *product, "--passphrase-file", "passphrase", "--json", "--backup"
         outputs = computers.run_together({name: [*share, f"{name}.share"] for name in _HOLDERS})
+
         for name in _HOLDERS:
             computers.serve(name, "agent", "run")
+
         shares = [f"--share={json.loads(output)['share']}" for output in outputs.values()]
         proposed = computers.run("alice", "release-key", "create", *product, *shares, "--yes", "--json")
-        computers.run("dan", "policy", "sign", json.loads(proposed)["proposal"], "--yes")
+        proposal = json.loads(proposed)["proposal"]
+        computers.run("dan", "policy", "sign", proposal, "--yes")
         computers.run_together(dict.fromkeys(_HOLDERS, ("release-key", "accept", "--yes")))
 
     def _release_and_verify(self) -> None:
         computers = self._computers
         release = self._release
         file = self._file
+
         self._begin_part("A release waits for its quorum")
         self._say("alice requests the release, and she, dan, and erin approve it.")
         self._show_command("request", release, file.name)
         computers.run("alice", "request", release, str(file), "--yes")
         computers.run_together(dict.fromkeys(("dan", "erin"), ("approve", release, "--yes")))
         self._show_result("alice", "wait", release, "--timeout", "0", exit_code=ExitCode.WAITING)
+
         self._decide("bob", "gives the second approval from engineering", "approve", release)
         computers.run("alice", "fetch", release, "--to", str(self._kept))
         shutil.copy(computers.directory / "alice/agent-trust.json", self._kept / "trust.json")
+
         self._begin_part(
             "A user verifies the release offline, and then a copy with one more byte", pause=True
         )
@@ -187,10 +207,14 @@ class Story:
         self._begin_part("Two timers start", pause=True)
         self._say("alice requests another release with a short deadline. Nobody will approve it.")
         self._request_with_short_deadline(late)
+
         self._say("alice and dan approve an emergency release, which starts its veto window.")
-        emergency = "break-glass", hotfix, self._write_sample(hotfix), "--reason", "Logins fail."
-        self._show_command(*emergency[:3], "…")
-        requests = json.loads(computers.run("alice", *emergency, "--yes", "--json"))["record"]["requests"]
+        file = self._write_sample(hotfix)
+        emergency = "break-glass", hotfix, file
+        self._show_command(*emergency, "…")
+        output = computers.run("alice", *emergency, "--reason", "Logins fail.", "--yes", "--json")
+
+        requests = json.loads(output)["record"]["requests"]
         digest = next(request["digest"] for request in requests if request["action"] == "break-glass")
         computers.run("dan", "approve", hotfix, "--request", digest, "--yes")
 
@@ -200,20 +224,25 @@ class Story:
         for seconds in _DEADLINES_SECONDS:
             request = "request", release, file, "--deadline", f"{seconds}s"
             self._show_command(*request)
+
             deadline = time.monotonic() + seconds
-            if self._computers.attempt("alice", *request, "--no-approve", "--yes") == ExitCode.DONE:
+            exit_code = self._computers.attempt("alice", *request, "--no-approve", "--yes")
+            if exit_code == ExitCode.DONE:
                 return
             if time.monotonic() < deadline:
                 break  # The command failed for another reason.
             self._say("That deadline was too short for this computer.")
+
         self._computers.fail("alice")
 
     def _reject_tampered(self, product: str) -> None:
         release = f"{product}@1.2.0"
         self._begin_part("Meanwhile, an attacker tampers with the next build, and dan reviews it")
+
         previous = self._write_sample(f"{product}@1.0.0")
         tampered = self._write_sample(release, is_tampered=True)
         self._computers.run("alice", "request", release, tampered, "--no-approve", "--yes")
+
         self._show_result("dan", "compare", previous, tampered, exit_code=ExitCode.REFUSED)
         self._decide("dan", "rejects the release", "reject", release, "--reason", "It steals npm tokens.")
         if not self._is_interactive:
@@ -222,32 +251,45 @@ class Story:
     def _check_threshold_signature(self) -> None:
         self._begin_part("A standard tool checks the first release's threshold signature", pause=True)
         self._say("The three shares made one ordinary Ed25519 signature, after the quorum was reached.")
+        directory = self._fetch_threshold_signature()
+
+        if command := prepare_standard_tool(directory):
+            self._run_standard_tool(command, directory)
+            return
+
+        signature = (directory / "SHA256SUMS.sig").read_bytes()
+        message = (directory / "SHA256SUMS").read_bytes()
+        release_key = PublicKey.from_pem((directory / "acme.pem").read_bytes())
+        release_key.verify(signature, message)
+        self._say("Neither gpgv nor OpenSSL 3 is installed, so the demo checks the signature itself.")
+        self._screen.say(Severity.PROVED, "The signature on SHA256SUMS is valid for acme's release key.")
+
+    def _fetch_threshold_signature(self) -> Path:
+        """Wait for the first release's signatures, and return a directory with them and the public key."""
         directory = self._kept / f"{self._release}.signatures"
-        end = time.monotonic() + _MAX_WAIT_SECONDS
+        deadline = time.monotonic() + _MAX_WAIT_SECONDS
         while not directory.exists():
             self._computers.run("alice", "fetch", self._release, "--to", str(self._kept))
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 self._computers.fail("alice")
+
         accepted = self._computers.run("alice", "release-key", "accept", "--yes", "--json")
         for public_file in json.loads(accepted)["public_files"][self._product]:
             shutil.copy(public_file, directory)
-        if command := prepare_standard_tool(directory):
-            self._screen.add(f"$ {' '.join(command)}")
-            done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603
-            self._computers.show_output(done.stdout + done.stderr)
-            if done.returncode:
-                raise UserFacingError(
-                    "demo.failed", f"{command[0]} refused the signature", "See its output above."
-                )
-            return
-        signature, message = ((directory / name).read_bytes() for name in ("SHA256SUMS.sig", "SHA256SUMS"))
-        PublicKey.from_pem((directory / "acme.pem").read_bytes()).verify(signature, message)
-        self._say("Neither gpgv nor OpenSSL 3 is installed, so the demo checks the signature itself.")
-        self._screen.say(Severity.PROVED, "The signature on SHA256SUMS is valid for acme's release key.")
+        return directory
+
+    def _run_standard_tool(self, command: Sequence[str], directory: Path) -> None:
+        self._screen.add(f"$ {' '.join(command)}")
+        result = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603
+        self._computers.show_output(result.stdout + result.stderr)
+        if result.returncode:
+            reason = f"{command[0]} refused the signature"
+            raise UserFacingError("demo.failed", reason, "See its output above.")
 
     def _ratify(self, hotfix: str) -> None:
         self._begin_part("Nobody vetoes the emergency release, so it is valid for three days")
         self._show_result("alice", "wait", hotfix, exit_code=ExitCode.PROVISIONAL)
+
         self._say("alice submits the incident report, and the full quorum ratifies the release.")
         self._computers.run("alice", "report", hotfix, "--reason", "A certificate had expired.", "--yes")
         ratifiers = "bob", "carol", "dan", "erin"
@@ -262,19 +304,20 @@ class Story:
         """Write a heading. With ``pause``, a user at a terminal can first read the previous part."""
         if pause and self._is_interactive:
             ask("Press Enter to continue: ")
+
         self._part += 1
         self._screen.line()
         self._screen.line(f"{self._part}. {title}")
 
     def _decide(self, name: str, action: str, *arguments: str) -> None:
         """Run a command that signs. At a terminal, the user sees its screen and answers its prompt."""
-        self._say(
-            f"Your turn: you are {name}, who {action}." if self._is_interactive else f"{name} {action}."
-        )
-        self._show_command(*arguments)
         if self._is_interactive:
+            self._say(f"Your turn: you are {name}, who {action}.")
+            self._show_command(*arguments)
             self._computers.run_at_terminal(name, arguments)
         else:
+            self._say(f"{name} {action}.")
+            self._show_command(*arguments)
             self._computers.run(name, *arguments, "--yes")
 
     def _show_result(
@@ -294,22 +337,19 @@ class Story:
 def prepare_standard_tool(directory: Path) -> list[str] | None:
     """Return a command that checks the signature in ``directory``, if a suitable program is installed."""
     if shutil.which("gpgv"):
-        armored = (directory / "acme.asc").read_text().partition("\n\n")[2]  # gpgv needs a binary keyring.
-        (directory / "acme.gpg").write_bytes(base64.b64decode(re.split(r"\n[=-]", armored)[0]))
+        # gpgv needs a binary keyring, so remove the ASCII armor's header and trailer.
+        _, _, after_header = (directory / "acme.asc").read_text().partition("\n\n")
+        encoded_key = re.split(r"\n[=-]", after_header)[0]
+        (directory / "acme.gpg").write_bytes(base64.b64decode(encoded_key))
         return ["gpgv", "--keyring", "./acme.gpg", "SHA256SUMS.asc", "SHA256SUMS"]
+
     openssl = shutil.which("openssl")
-    if openssl and re.match(rb"OpenSSL [3-9]", subprocess.check_output([openssl, "version"])):  # noqa: S603
-        return [
-            "openssl",
-            "pkeyutl",
-            "-verify",
-            "-pubin",
-            "-inkey",
-            "acme.pem",
-            "-rawin",
-            "-in",
-            "SHA256SUMS",
-            "-sigfile",
-            "SHA256SUMS.sig",
-        ]
-    return None
+    if not openssl:
+        return None
+    version = subprocess.check_output([openssl, "version"])  # noqa: S603
+    if not re.match(rb"OpenSSL [3-9]", version):
+        return None
+
+    key_options = ["-pubin", "-inkey", "acme.pem"]
+    file_options = ["-rawin", "-in", "SHA256SUMS", "-sigfile", "SHA256SUMS.sig"]
+    return ["openssl", "pkeyutl", "-verify", *key_options, *file_options]
