@@ -41,8 +41,12 @@ def store_first_policy_draft(transaction: Transaction, settings: CoordinatorSett
     if organization != settings.organization:
         reason = f"{shell_quote(path)} is for {organization}, not for {settings.organization}"
         raise UserFacingError("usage.settings", reason, "Correct the organization's name in the policy file.")
+
     # Otherwise, the policy would turn out to be too large only after everyone has enrolled.
-    check_size(*preview_first_policy(read_policy_config(policy_file), at=datetime.now(UTC)))
+    config = read_policy_config(policy_file)
+    preview = preview_first_policy(config, at=datetime.now(UTC))
+    check_size(*preview)
+
     log_key = settings.public_log_keys()[0]
     store_bootstrap_config(transaction, policy_file, origin=origin_of(organization, log_key), log_key=log_key)
     return initial_signers

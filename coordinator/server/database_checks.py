@@ -24,9 +24,12 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
         state = None if head is None else head.state
         if state is not None and _awaits_new_log(settings, transaction, state):
             return state  # The old log will not be extended, so its key and its last entries are not needed.
+
     rollback = find_rollback(storage, settings.high_water_mark)
-    if state is not None and state.policy.log.key not in settings.public_log_keys() and rollback is None:
+    lacks_log_key = state is not None and state.policy.log.key not in settings.public_log_keys()
+    if lacks_log_key and rollback is None:
         raise other_log_key(settings)
+
     # A database that is only waiting for witnesses is accepted, because they need a server to connect to.
     if rollback is not None and rollback.code == "log.rolled_back":
         raise rollback
@@ -35,10 +38,10 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
 
 def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
     """Return whether a pending proposal would start a new log with one of this coordinator's keys."""
-    own = settings.public_log_keys()
+    log_keys = settings.public_log_keys()
     pending = read_pending(transaction, state, at=datetime.now(UTC))
     logs = (proposal.policy.log for proposal in pending.proposals)
-    return any(log.origin != state.policy.log.origin and log.key in own for log in logs)
+    return any(log.origin != state.policy.log.origin and log.key in log_keys for log in logs)
 
 
 def other_log_key(settings: CoordinatorSettings) -> UserFacingError:

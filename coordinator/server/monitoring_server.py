@@ -83,63 +83,26 @@ class MonitoringServer:
     ) -> None:
         listen = settings.metrics or "127.0.0.1:0"
 
-        class Page(BaseHTTPRequestHandler):
-            timeout = _MAX_SECONDS
-
-            def do_GET(self) -> None:
-                if self.path in ("/health", "/health?strict"):
-                    now = health()
-                    # A failing service does not stop releases or revocations, so it must not raise the alarm.
-                    is_unhealthy = any(error.code != SERVICE_FAILED for error in now.faults)
-                    # A short wait for a holder is normal, and an uptime monitor would page at once.
-                    warnings = [error for error in now.warnings if error.code != WAITING]
-                    is_unhealthy |= self.path != "/health" and bool(now.faults or warnings)
-                    status = HTTPStatus.SERVICE_UNAVAILABLE if is_unhealthy else HTTPStatus.OK
-                    self.answer_health(status, now)
-                elif self.path == "/ready":  # Load balancers use this to avoid routing to a standby.
-                    status = HTTPStatus.OK if health().is_serving else HTTPStatus.SERVICE_UNAVAILABLE
-                    self.answer(status, "text/plain", b"")
-                elif self.path == "/metrics" and settings.metrics is not None:
-                    self.answer(HTTPStatus.OK, "text/plain; version=0.0.4; charset=utf-8", metrics())
-                else:
-                    self.answer(HTTPStatus.NOT_FOUND, "text/plain", b"")
-
-            def answer_health(self, status: HTTPStatus, now: Health) -> None:
-                if challenge := self.headers.get(_CHALLENGE):
-                    nonce = secrets.token_bytes(_NONCE_BYTES)
-                    details = _write_health(now, settings, _ERROR_FIELDS)
-                    encrypted = _cipher_for(challenge, settings).encrypt(nonce, details, None)
-                    self.answer(status, "application/octet-stream", nonce + encrypted)
-                else:
-                    self.answer(
-                        status, "application/json", _write_health(now, settings, _PUBLIC_ERROR_FIELDS)
-                    )
-
-            def answer(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
-                self.send_response(status)
-                self.send_header("Content-Type", content_type)
-                self.send_header("Content-Length", str(len(body)))
-                with suppress(OSError):  # The client may have disconnected.
-                    self.end_headers()
-                    self.wfile.write(body)
-
-            def log_message(self, *_: object) -> None:
-                """Do not write HTTP requests to the application log."""
-
         class Listener(ThreadingTCPServer):
             address_family = socket.AF_INET6 if ":" in host_of(listen) else socket.AF_INET
-            allow_reuse_address = daemon_threads = True
+            allow_reuse_address = True
+            daemon_threads = True
 
             def handle_error(self, *_: object) -> None:
                 _log.warning("A health or metrics request failed.", exc_info=True)
 
+        handler = _make_handler(settings, health, metrics)
         problem = f"Cannot serve metrics on {listen}"
         with on_os_error(problem, "Change the metrics setting.", code="usage.settings"):
-            self._listener = Listener((host_of(listen), port_of(listen)), Page)
-        self.address = with_port(listen, self._listener.socket.getsockname()[1])
-        threading.Thread(
+            self._listener = Listener((host_of(listen), port_of(listen)), handler)
+        bound_port = self._listener.socket.getsockname()[1]
+        self.address = with_port(listen, bound_port)
+
+        thread = threading.Thread(
             target=self._listener.serve_forever, args=(0.1,), name="monitor", daemon=True
-        ).start()
+        )
+        thread.start()
+
         if port_of(listen) == 0:
             try:
                 replace_file(str(settings.directory.path / _ADDRESS_FILE), self.address.encode())
@@ -153,6 +116,65 @@ class MonitoringServer:
         self._listener.server_close()
 
 
+def _make_handler(
+    settings: CoordinatorSettings, read_health: Callable[[], Health], read_metrics: Callable[[], bytes]
+) -> type[BaseHTTPRequestHandler]:
+    """Return the class that answers each HTTP request."""
+
+    class Page(BaseHTTPRequestHandler):
+        timeout = _MAX_SECONDS
+
+        def do_GET(self) -> None:
+            if self.path == "/health":
+                self.answer_health(is_strict=False)
+            elif self.path == "/health?strict":
+                self.answer_health(is_strict=True)
+            elif self.path == "/ready":  # Load balancers use this to avoid routing to a standby.
+                status = HTTPStatus.OK if read_health().is_serving else HTTPStatus.SERVICE_UNAVAILABLE
+                self.answer(status, "text/plain", b"")
+            elif self.path == "/metrics" and settings.metrics is not None:
+                self.answer(HTTPStatus.OK, "text/plain; version=0.0.4; charset=utf-8", read_metrics())
+            else:
+                self.answer(HTTPStatus.NOT_FOUND, "text/plain", b"")
+
+        def answer_health(self, *, is_strict: bool) -> None:
+            health = read_health()
+            is_healthy = _is_healthy(health, is_strict=is_strict)
+            status = HTTPStatus.OK if is_healthy else HTTPStatus.SERVICE_UNAVAILABLE
+
+            if challenge := self.headers.get(_CHALLENGE):
+                nonce = secrets.token_bytes(_NONCE_BYTES)
+                details = _write_health(health, settings, _ERROR_FIELDS)
+                encrypted = _cipher_for(challenge, settings).encrypt(nonce, details, None)
+                self.answer(status, "application/octet-stream", nonce + encrypted)
+            else:
+                summary = _write_health(health, settings, _PUBLIC_ERROR_FIELDS)
+                self.answer(status, "application/json", summary)
+
+        def answer(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
+            self.send_response(status)
+            self.send_header("Content-Type", content_type)
+            self.send_header("Content-Length", str(len(body)))
+            with suppress(OSError):  # The client may have disconnected.
+                self.end_headers()
+                self.wfile.write(body)
+
+        def log_message(self, *_: object) -> None:
+            """Do not write HTTP requests to the application log."""
+
+    return Page
+
+
+def _is_healthy(health: Health, *, is_strict: bool) -> bool:
+    if is_strict:
+        # A short wait for a holder is normal, and an uptime monitor would page at once.
+        warnings = [error for error in health.warnings if error.code != WAITING]
+        return not health.faults and not warnings
+
+    # A failing service does not stop releases or revocations, so it must not raise the alarm.
+    return all(error.code == SERVICE_FAILED for error in health.faults)
+
+
 def fetch_health(settings: CoordinatorSettings) -> Health | None:
     """Return the coordinator's health, or None if it is not running. Raise ``TimeoutError`` if it hangs."""
     try:
@@ -161,11 +183,16 @@ def fetch_health(settings: CoordinatorSettings) -> Health | None:
             address = read_bytes(str(settings.directory.path / _ADDRESS_FILE), 256).decode()
         if not is_address(address):
             return None
+
         host = LOOPBACK_BY_WILDCARD.get(host_of(address), host_of(address))
         with closing(HTTPConnection(host, port_of(address), timeout=_MAX_SECONDS)) as connection:
-            connection.request("GET", "/health", headers={_CHALLENGE: (challenge := secrets.token_hex())})
+            challenge = secrets.token_hex()
+            connection.request("GET", "/health", headers={_CHALLENGE: challenge})
             body = connection.getresponse().read(_MAX_HEALTH_BYTES)
-        details = _cipher_for(challenge, settings).decrypt(body[:_NONCE_BYTES], body[_NONCE_BYTES:], None)
+
+        nonce = body[:_NONCE_BYTES]
+        encrypted = body[_NONCE_BYTES:]
+        details = _cipher_for(challenge, settings).decrypt(nonce, encrypted, None)
         return _read_health(details, settings)
     except TimeoutError:
         raise
@@ -174,7 +201,8 @@ def fetch_health(settings: CoordinatorSettings) -> Health | None:
 
 
 def _cipher_for(challenge: str, settings: CoordinatorSettings) -> AESGCM:
-    return AESGCM(hmac.digest(settings.tls_key.read_bytes(), f"health {challenge}".encode(), "sha256"))
+    key = hmac.digest(settings.tls_key.read_bytes(), f"health {challenge}".encode(), "sha256")
+    return AESGCM(key)
 
 
 def _write_health(health: Health, settings: CoordinatorSettings, fields: tuple[str, ...]) -> bytes:
@@ -187,7 +215,9 @@ def _write_health(health: Health, settings: CoordinatorSettings, fields: tuple[s
 def _read_health(data: bytes, settings: CoordinatorSettings) -> Health:
     fields = FieldReader(json.loads(data))
     fields.require_constant("listen", settings.listen)
-    faults, warnings = (tuple(map(_read_error, fields.objects(name))) for name in ("faults", "warnings"))
+
+    faults = tuple(map(_read_error, fields.objects("faults")))
+    warnings = tuple(map(_read_error, fields.objects("warnings")))
     return Health(is_serving=fields.flag("serving"), faults=faults, warnings=warnings)
 
 
@@ -222,23 +252,31 @@ class Metrics(Collector):
         return generate_latest(self._registry)
 
     def collect(self) -> Iterator[GaugeMetricFamily]:
-        now = self._read()
-        for name, about, value in _gauges(now):
+        snapshot = self._read()
+        for name, about, value in _gauges(snapshot):
             yield GaugeMetricFamily(f"quorumseal_{name}", about, value)
-        for name, errors in (
-            ("quorumseal_fault", now.health.faults),
-            ("quorumseal_warning", now.health.warnings),
-        ):
-            family = GaugeMetricFamily(name, "1 for each current problem, by code.", labels=["code"])
-            for code in sorted({error.code for error in errors}):
-                family.add_metric([code], 1)
-            yield family
-        about = "1 for each key share holder that a signature is waiting for, by reason."
-        family = GaugeMetricFamily("quorumseal_awaited_holder", about, labels=["holder", "reason"])
-        waits = (error for error in now.health.warnings if isinstance(error, HoldersAwaitedError))
-        for labels in sorted({(holder.name, holder.reason) for wait in waits for holder in wait.holders}):
-            family.add_metric(labels, 1)
-        yield family
+
+        yield _problem_gauge("quorumseal_fault", snapshot.health.faults)
+        yield _problem_gauge("quorumseal_warning", snapshot.health.warnings)
+        yield _awaited_holder_gauge(snapshot.health.warnings)
+
+
+def _problem_gauge(name: str, errors: tuple[UserFacingError, ...]) -> GaugeMetricFamily:
+    family = GaugeMetricFamily(name, "1 for each current problem, by code.", labels=["code"])
+    for code in sorted({error.code for error in errors}):
+        family.add_metric([code], 1)
+    return family
+
+
+def _awaited_holder_gauge(warnings: tuple[UserFacingError, ...]) -> GaugeMetricFamily:
+    waits = (warning for warning in warnings if isinstance(warning, HoldersAwaitedError))
+    awaited = {(holder.name, holder.reason) for wait in waits for holder in wait.holders}
+
+    about = "1 for each key share holder that a signature is waiting for, by reason."
+    family = GaugeMetricFamily("quorumseal_awaited_holder", about, labels=["holder", "reason"])
+    for labels in sorted(awaited):
+        family.add_metric(labels, 1)
+    return family
 
 
 def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
@@ -247,15 +285,21 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
     yield "calls_in_progress", "Number of RPCs in progress, including long polls.", now.calls_in_progress
     expires = now.certificate_expires.timestamp()
     yield "certificate_expiry_timestamp_seconds", "Unix time at which the TLS certificate expires.", expires
-    if (state := now.state) is None or not now.health.is_serving:
+
+    state = now.state
+    if state is None or not now.health.is_serving:
         return
+
     expires = state.policy.expires.timestamp()
     yield "policy_expiry_timestamp_seconds", "Unix time at which the policy expires.", expires
     yield "log_entries", "Total entries in all of the organization's logs. This never decreases.", state.size
+
     yield "status_file_bytes", "Upper bound on the size of the status file, in bytes.", state.status_bytes
     room = max(0, MAX_STATUS_BYTES[Action.RELEASE] - state.status_bytes)
     yield "status_room_bytes", "How much the status file can grow before releases are refused.", room
+
     yield from now.progress.gauges
+
     yield "open_requests", "Number of requests that are not yet decided.", len(state.open_ceremonies)
     actions = [ceremony.request.action for ceremony in state.open_ceremonies.values()]
     yield "open_break_glass", "Number of open break-glass requests.", actions.count(Action.BREAK_GLASS)

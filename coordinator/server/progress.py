@@ -43,7 +43,6 @@ _INTENDED: Final = (DeliveryReason.MANUAL, DeliveryReason.HELD, DeliveryReason.D
 _WITHDRAWAL_NOTICE: Final = timedelta(days=7)
 """The warning must end by itself, because the log does not record a withdrawal by hand."""
 _MAX_REVOCATIONS: Final = 100
-_COSIGN: Final = "Ask the witnesses to run:", "quorumseal agent run --once"
 
 
 _Gauge: TypeAlias = tuple[str, str, float]
@@ -61,6 +60,7 @@ def find_expiry_warning(state: LogState, at: datetime) -> UserFacingError | None
     """Return a warning if the policy has expired or will expire soon."""
     if state.policy.expires - at > RENEWAL_NOTICE:
         return None
+
     reason = f"No releases can be approved from {day_text(state.policy.expires)}, when the policy expires"
     next_step = "To renew the policy, ask an administrator to run:"
     return UserFacingError("health.policy", reason, next_step, command="quorumseal policy edit --renew")
@@ -80,6 +80,39 @@ def _states_after_revocations(state: LogState, history: LogHistory, at: datetime
                 yield from (delivery.state for delivery in deliveries_of(release, state, history, at=at))
 
 
+def _cosignature_warning(code: str, reason: str) -> UserFacingError:
+    return UserFacingError(code, reason, "Ask the witnesses to run:", command="quorumseal agent run --once")
+
+
+def _examine_bundles(
+    state: LogState, history: LogHistory, at: datetime
+) -> Iterator[_Gauge | UserFacingError]:
+    """Measure how long approved requests have been waiting for the cosignatures that their bundles need."""
+    positions = [commit.position for commit in state.cosignatures.commits if at < commit.until]
+    age = timedelta(0)
+    if positions:
+        oldest = history.find(index_keys.COMMITS, newest=1, before=positions[0] + 1)[0]
+        age = at - oldest.entry.at
+
+    about = "Age of the oldest approved request without a bundle."
+    yield "oldest_unwitnessed_seconds", about, age.total_seconds()
+    if age > _MAX_WAIT:
+        reason = "An approved request has no bundle after an hour, because it lacks a witness's cosignature"
+        yield _cosignature_warning("health.no_bundle", reason)
+
+
+def _examine_status(state: LogState, history: LogHistory, at: datetime) -> Iterator[_Gauge | UserFacingError]:
+    """Measure the age of the newest cosigned status entry, or of the log if it has no such entry."""
+    newest = find_witnessed_status(state, history) or history.find(index_keys.LOGS, newest=1)[0]
+    cosigned_at = newest.entry.at
+
+    about = "Unix time of the newest status entry that enough witnesses have cosigned."
+    yield "cosigned_timestamp_seconds", about, cosigned_at.timestamp()
+    if at - cosigned_at > _MAX_STATUS_AGE:
+        reason = f"The status file is aging, because witnesses last cosigned it on {day_text(cosigned_at)}"
+        yield _cosignature_warning("health.no_cosignature", reason)
+
+
 def _examine_backups(history: LogHistory, at: datetime, last_backup: datetime | None) -> Iterator[_Gauge]:
     """Yield a gauge that has an alert but no warning, because an operator may use other backup tools."""
     since = last_backup or history.find(index_keys.LOGS, newest=1)[0].entry.at
@@ -96,14 +129,17 @@ class ProgressMonitor:
     def __init__(self, writer: Writer, settings: CoordinatorSettings) -> None:
         self._writer = writer
         self._settings = settings
-        self.latest, self.worker = Progress(), Worker("progress monitor", self._work)
+        self.latest = Progress()
+        self.worker = Worker("progress monitor", self._work)
         self._position = 0
         self._awaited = set[str]()
 
     def _work(self) -> float:
-        if not self._writer.is_serving or (head := self._writer.head) is None:
+        head = self._writer.head if self._writer.is_serving else None
+        if head is None:
             self.latest = Progress()
             return 1.0
+
         # The writer reports a database outage as a fault. The last measurement stays in place meanwhile.
         with suppress(QuorumsealError), self._writer.storage.reading(head.state.size) as transaction:
             at = self._writer.clock.now()
@@ -115,61 +151,52 @@ class ProgressMonitor:
     ) -> Progress:
         """Return the gauges and the warnings for a state of the log."""
         self._read_new_commits(state, history, at)
-        found = [*self._examine_releases(state, history, at), *self._examine_disks()]
-        found += _examine_backups(history, at, last_backup)
-        warnings = (item for item in (*found, find_expiry_warning(state, at)) if isinstance(item, Exception))
-        return Progress(
-            gauges=tuple(item for item in found if isinstance(item, tuple)), warnings=(*warnings,)
-        )
+        findings = [
+            *_examine_bundles(state, history, at),
+            *_examine_status(state, history, at),
+            *self._examine_deliveries(state, history, at),
+            *self._examine_disks(),
+            *_examine_backups(history, at, last_backup),
+        ]
+        if expiry_warning := find_expiry_warning(state, at):
+            findings.append(expiry_warning)
+
+        gauges = tuple(finding for finding in findings if isinstance(finding, tuple))
+        warnings = tuple(finding for finding in findings if isinstance(finding, UserFacingError))
+        return Progress(gauges=gauges, warnings=warnings)
 
     def _read_new_commits(self, state: LogState, history: LogHistory, at: datetime) -> None:
         if state.size < self._position:  # The database was rolled back.
             self._position = 0
             self._awaited = set()
-        for commit in history.find(index_keys.COMMITS, newest=min(state.size - self._position, _MAX_COMMITS)):
-            if commit.position >= self._position and at - commit.entry.at < MAX_REQUEST_AGE:
+
+        limit = min(state.size - self._position, _MAX_COMMITS)
+        for commit in history.find(index_keys.COMMITS, newest=limit):
+            is_unread = commit.position >= self._position
+            if is_unread and at - commit.entry.at < MAX_REQUEST_AGE:
                 ceremony = load_ceremony(history, commit.entry.ceremony or "")
                 if published_targets(state.settings, ceremony.request.product):
                     self._awaited.add(ceremony.request.digest)
+
         self._position = state.size
 
     def _find_undelivered(self, state: LogState, history: LogHistory, at: datetime) -> dict[str, datetime]:
         """Return the approval time of each release that a publisher should have delivered, but has not."""
         undelivered = {}
-        for digest in [*self._awaited]:
+        for digest in list(self._awaited):
             ceremony = load_ceremony(history, digest)
             deliveries = deliveries_of(ceremony, state, history, at=at)
             reasons = {delivery.reason for delivery in deliveries if delivery.state not in _ENDED}
+
             if not reasons or at > ceremony.request.signed_at + MAX_REQUEST_AGE:
                 self._awaited.remove(digest)
             elif reasons.difference(_INTENDED):
                 undelivered[ceremony.release] = ceremony.chain[-1].entry.at
         return undelivered
 
-    def _examine_releases(
+    def _examine_deliveries(
         self, state: LogState, history: LogHistory, at: datetime
     ) -> Iterator[_Gauge | UserFacingError]:
-        waiting = [commit.position for commit in state.cosignatures.commits if at < commit.until]
-        since = (
-            history.find(index_keys.COMMITS, newest=1, before=waiting[0] + 1)[0].entry.at if waiting else at
-        )
-        seconds = (at - since).total_seconds()
-        yield "oldest_unwitnessed_seconds", "Age of the oldest approved request without a bundle.", seconds
-        if at - since > _MAX_WAIT:
-            reason = (
-                "An approved request has no bundle after an hour, because it lacks a witness's cosignature"
-            )
-            yield UserFacingError("health.no_bundle", reason, _COSIGN[0], command=_COSIGN[1])
-
-        cosigned = (
-            find_witnessed_status(state, history) or history.find(index_keys.LOGS, newest=1)[0]
-        ).entry.at
-        about = "Unix time of the newest status entry that enough witnesses have cosigned."
-        yield "cosigned_timestamp_seconds", about, cosigned.timestamp()
-        if at - cosigned > _MAX_STATUS_AGE:
-            reason = f"The status file is aging, because witnesses last cosigned it on {day_text(cosigned)}"
-            yield UserFacingError("health.no_cosignature", reason, _COSIGN[0], command=_COSIGN[1])
-
         undelivered = self._find_undelivered(state, history, at)
         yield "undelivered_releases", "Number of releases that are waiting for a publisher.", len(undelivered)
         if any(at - approved > _MAX_WAIT for approved in undelivered.values()):
@@ -178,7 +205,8 @@ class ProgressMonitor:
             next_step = "To find the release, ask a member to run:"
             yield UserFacingError("health.undelivered", reason, next_step, command="quorumseal list")
 
-        if any(found in STILL_AT_TARGET for found in _states_after_revocations(state, history, at)):
+        delivery_states = _states_after_revocations(state, history, at)
+        if any(delivery_state in STILL_AT_TARGET for delivery_state in delivery_states):
             reason = "A release that was revoked more than an hour ago may still be at one of its targets"
             next_step = "To find it, ask a member to run:"
             command = "quorumseal audit query deliveries"
@@ -186,12 +214,15 @@ class ProgressMonitor:
 
     def _examine_disks(self) -> Iterator[_Gauge | UserFacingError]:
         artifacts = self._settings.artifacts
-        room = shutil.disk_usage(nearest_existing(artifacts.directory)).free - (artifacts.min_free_mib << 20)
-        yield "artifact_room_bytes", "Disk space that is left for uploads.", max(0, room)
+        free = shutil.disk_usage(nearest_existing(artifacts.directory)).free
+        reserved = artifacts.min_free_mib << 20
+        room = max(0, free - reserved)
+        yield "artifact_room_bytes", "Disk space that is left for uploads.", room
         if room < LOW_FREE_BYTES:
-            reason = f"The artifact storage has room for only {max(0, room) >> 20} MiB more"
+            reason = f"The artifact storage has room for only {room >> 20} MiB more"
             next_step = "Free up some space, or change directory or keep_days under [artifacts]."
             yield UserFacingError("health.artifact_room", reason, next_step)
+
         if database := file_of(self._settings.database):
             room = shutil.disk_usage(nearest_existing(database)).free
             yield "log_room_bytes", "Free space on the disk of the SQLite database.", room

@@ -189,6 +189,7 @@ class CoordinatorSettings(Frozen):
         if self.is_missing(log_key):
             reason = f"The log key {shell_quote(self.source_of(log_key))} does not exist"
             raise UserFacingError("usage.settings", reason, next_step, command=command)
+
         try:
             return read(self.source_of(log_key))
         except UserFacingError as error:
@@ -212,26 +213,37 @@ class CoordinatorSettings(Frozen):
 
 def read_settings(directory: DataDirectory) -> CoordinatorSettings:
     """Read and validate the ``coordinator.toml`` in a data directory."""
-    if not os.path.lexists(directory.settings_file) and (
-        os.access(directory.path, os.X_OK) or not os.path.lexists(directory.path)
-    ):
+    if _lacks_settings_file(directory):
         reason = f"{shell_quote(str(directory.path))} is not a coordinator's data directory"
         next_step = 'Specify one with --data-dir. To create one, see "quorumseal coordinator init --help".'
         raise UserFacingError("usage.settings", reason, next_step)
+
     buckets = _read_buckets(directory.settings_file)
-    with reading_settings(directory.settings_file, "artifacts") as fields:
-        fields.require_known(*{*ArtifactSettings.__struct_fields__} - {"bucket"})
-        place = fields.text("directory") if "directory" in fields else "artifacts"
-        numbers = {
-            name: fields.integer(name, at_most=_MAX_DAYS if name == "keep_days" else MAX_INTEGER)
-            for name in fields.names()
-            if name != "directory"
-        }
-        artifacts = ArtifactSettings(
-            directory=directory.path.absolute() / place, bucket=buckets.get("artifacts"), **numbers
-        )
+    artifacts = _read_artifact_settings(directory, buckets.get("artifacts"))
     with reading_settings(directory.settings_file) as fields:
         return _read(fields, directory, artifacts, buckets)
+
+
+def _lacks_settings_file(directory: DataDirectory) -> bool:
+    """Return whether the settings file is really absent, and not just hidden by a lack of permission."""
+    if os.path.lexists(directory.settings_file):
+        return False
+    return os.access(directory.path, os.X_OK) or not os.path.lexists(directory.path)
+
+
+def _read_artifact_settings(directory: DataDirectory, bucket: BucketSettings | None) -> ArtifactSettings:
+    with reading_settings(directory.settings_file, "artifacts") as fields:
+        known_names = set(ArtifactSettings.__struct_fields__) - {"bucket"}
+        fields.require_known(*known_names)
+        path = fields.text("directory") if "directory" in fields else "artifacts"
+
+        numbers = {}
+        for name in fields.names():
+            if name != "directory":
+                limit = _MAX_DAYS if name == "keep_days" else MAX_INTEGER
+                numbers[name] = fields.integer(name, at_most=limit)
+
+        return ArtifactSettings(directory=directory.path.absolute() / path, bucket=bucket, **numbers)
 
 
 def _read_buckets(file: Path) -> dict[str, BucketSettings]:
@@ -239,15 +251,26 @@ def _read_buckets(file: Path) -> dict[str, BucketSettings]:
     with reading_settings(file, "s3") as fields:
         fields.require_known(*_S3_FORMATS)
         given = {name: fields.text(name).rstrip("/") for name in fields.names()}
+
         for name, (pattern, expected) in _S3_FORMATS.items():
             if name in given and not re.fullmatch(pattern, given[name], re.ASCII):
                 # The value is not quoted, because it could be a URL with a password.
                 raise FormatError(f"s3.{name} must be {expected}")
-        places = sorted(f"{given[name]}/" for name in ("artifacts", "published") if name in given)
-        if len(places) == 2 and places[1].startswith(places[0]):
-            raise FormatError("s3.artifacts and s3.published overlap, which would publish unreleased files")
-    server = {name: given.pop(name, "") for name in ("endpoint", "region")}
-    return {name: BucketSettings(location=location, **server) for name, location in given.items()}
+
+        if "artifacts" in given and "published" in given:
+            artifacts = given["artifacts"] + "/"
+            published = given["published"] + "/"
+            if artifacts.startswith(published) or published.startswith(artifacts):
+                raise FormatError(
+                    "s3.artifacts and s3.published overlap, which would publish unreleased files"
+                )
+
+    endpoint = given.pop("endpoint", "")
+    region = given.pop("region", "")
+    return {
+        name: BucketSettings(location=location, endpoint=endpoint, region=region)
+        for name, location in given.items()
+    }
 
 
 def _read(
@@ -259,11 +282,13 @@ def _read(
     def path(name: str) -> Path:
         return directory.path.absolute() / fields.text(name)
 
-    fields.require_known(*{*CoordinatorSettings.__struct_fields__} - {"artifacts", "s3"})
+    known_names = set(CoordinatorSettings.__struct_fields__) - {"artifacts", "s3"}
+    fields.require_known(*known_names)
     if not are_reachable(fields.text("address")):
         raise fields.invalid_field("address", "HOST:PORT, or a comma-separated list of addresses")
     if not _texts(fields, "log_key"):
         raise fields.invalid_field("log_key", "at least one key")
+
     published = _texts(fields, "publish_to") if "publish_to" in fields else ()
     log_format = fields.choice("log_format", LoggingFormat) if "log_format" in fields else LoggingFormat.TEXT
     return CoordinatorSettings(
@@ -299,7 +324,9 @@ def _address(fields: FieldReader, name: str) -> str:
 
 
 def _texts(fields: FieldReader, name: str) -> tuple[str, ...]:
-    return tuple(fields.texts(name)) if isinstance(fields.value(name), list) else (fields.text(name),)
+    if isinstance(fields.value(name), list):
+        return tuple(fields.texts(name))
+    return (fields.text(name),)
 
 
 def change_setting(directory: DataDirectory, name: str, value: str | list[str]) -> None:
