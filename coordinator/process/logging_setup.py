@@ -47,8 +47,11 @@ class TextFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         message = visible(record.getMessage(), limit=_MAX_MESSAGE_CHARS)
         facts = "".join(f" {name}={visible(value)}" for name, value in _fields_of(record).items())
-        traceback = (f"  {visible(line)}" for line in _traceback(self, record).split("\n") if line)
-        return "\n".join([f"{_time_of(record)} {record.levelname} {message}{facts}", *traceback])
+        heading = f"{_time_of(record)} {record.levelname} {message}{facts}"
+
+        traceback = _traceback(self, record)
+        indented = [f"  {visible(line)}" for line in traceback.split("\n") if line]
+        return "\n".join([heading, *indented])
 
 
 class JsonFormatter(logging.Formatter):
@@ -72,6 +75,7 @@ def configure_logging(line_format: LoggingFormat) -> None:
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(JsonFormatter() if line_format is LoggingFormat.JSON else TextFormatter())
     logging.basicConfig(level=logging.INFO, handlers=[handler])
+
     logging.getLogger("alembic").setLevel(logging.WARNING)
     logging.captureWarnings(True)
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # gRPC's C core would bypass Python's log handlers.
@@ -93,4 +97,6 @@ def _time_of(record: logging.LogRecord) -> str:
 
 
 def _traceback(formatter: logging.Formatter, record: logging.LogRecord) -> str:
-    return formatter.formatException(record.exc_info)[-_MAX_TRACEBACK_CHARS:] if record.exc_info else ""
+    if not record.exc_info:
+        return ""
+    return formatter.formatException(record.exc_info)[-_MAX_TRACEBACK_CHARS:]

@@ -50,13 +50,14 @@ class ServerTls(Frozen):
 
     @property
     def is_self_signed(self) -> bool:
-        own = x509.load_pem_x509_certificate(self.certificate)
-        return own.issuer == own.subject
+        leaf = x509.load_pem_x509_certificate(self.certificate)
+        return leaf.issuer == leaf.subject
 
 
 def make_self_signed(hosts: Iterable[str]) -> ServerTls:
     """Generate a key and a self-signed certificate that never expires, for these host names or addresses."""
     key = ec.generate_private_key(ec.SECP256R1())
+
     # The subject is random because TLS libraries try only the first trusted certificate with a given subject.
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"Quorumseal {os.urandom(4).hex()}")])
     certificate = (
@@ -72,6 +73,7 @@ def make_self_signed(hosts: Iterable[str]) -> ServerTls:
         .add_extension(x509.SubjectAlternativeName(map(_host_name, hosts)), critical=False)
         .sign(key, SHA256())
     )
+
     return ServerTls(
         certificate=certificate.public_bytes(Encoding.PEM),
         key=key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()),
@@ -81,18 +83,19 @@ def make_self_signed(hosts: Iterable[str]) -> ServerTls:
 def read_tls(certificate: Path, key: Path) -> ServerTls:
     """Read a certificate chain and its private key, and check that they belong together."""
     try:
-        read = ServerTls(
-            certificate=read_bytes(str(certificate), _MAX_PEM_BYTES), key=read_bytes(str(key), _MAX_PEM_BYTES)
-        )
-        x509.load_pem_x509_certificates(read.certificate)
+        certificate_pem = read_bytes(str(certificate), _MAX_PEM_BYTES)
+        key_pem = read_bytes(str(key), _MAX_PEM_BYTES)
+
+        # These calls raise an error if a file is malformed, or if the key does not match.
+        x509.load_pem_x509_certificates(certificate_pem)
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=lambda: b"")
     except (OSError, ValueError, FormatError):
         both = f"{shell_quote(str(certificate))} and {shell_quote(str(key))}"
         reason = f"{both} are not a TLS certificate and its matching unencrypted key"
-        raise UserFacingError(
-            "usage.settings", reason, "Restore both files from the same backup, or get a new certificate."
-        ) from None
-    return read
+        next_step = "Restore both files from the same backup, or get a new certificate."
+        raise UserFacingError("usage.settings", reason, next_step) from None
+
+    return ServerTls(certificate=certificate_pem, key=key_pem)
 
 
 class ReloadingTls:
@@ -101,28 +104,30 @@ class ReloadingTls:
     def __init__(self, certificate: Path, key: Path) -> None:
         self._files = certificate, key
         self._lock = threading.Lock()
-        self._stamps = [*map(_stamp, self._files)]
+        self._stamps = [_stamp(file) for file in self._files]
         self.current = read_tls(certificate, key)
 
     def newest_pair(self) -> tuple[bytes, bytes]:
         """Return the current certificate and key. This is called for every handshake, from any thread."""
         with self._lock:
-            if (stamps := [*map(_stamp, self._files)]) != self._stamps:
+            stamps = [_stamp(file) for file in self._files]
+            if stamps != self._stamps:
                 self._stamps = stamps
                 try:
                     self.current = read_tls(*self._files)
                     _log.info("Reloaded the TLS certificate.")
                 except QuorumsealError as error:
                     _log.warning("Cannot reload the TLS certificate, so the old one stays in use: %s", error)
+
             return self.current.certificate, self.current.key
 
 
 def _stamp(file: Path) -> tuple[int, int, int] | None:
     try:
-        found = file.stat()
+        status = file.stat()
     except OSError:  # The file can be missing briefly while it is being replaced.
         return None
-    return found.st_mtime_ns, found.st_size, found.st_ino
+    return status.st_mtime_ns, status.st_size, status.st_ino
 
 
 def _host_name(name: str) -> x509.GeneralName:

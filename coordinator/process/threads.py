@@ -31,7 +31,10 @@ class BatchQueue(Generic[_Item, _Answer]):
     def oldest_seconds(self) -> float:
         """How long the oldest item has been in the queue, or 0 if the queue is empty."""
         with self._changed:
-            return time.monotonic() - self._waiting[0][2] if self._waiting else 0.0
+            if not self._waiting:
+                return 0.0
+            _, _, queued_at = self._waiting[0]
+            return time.monotonic() - queued_at
 
     def put(self, item: _Item) -> Future[_Answer]:
         """Add an item, and return the future for its result. Raise an error if full or closed."""
@@ -41,6 +44,7 @@ class BatchQueue(Generic[_Item, _Answer]):
             if len(self._waiting) >= self._capacity:
                 reason = f"the writer's queue is full, with {self._capacity} requests waiting"
                 raise UserFacingError("coordinator.busy", reason, "Try again in a moment.")
+
             answer: Future[_Answer] = Future()
             self._waiting.append((item, answer, time.monotonic()))
             self._changed.notify()
@@ -56,6 +60,7 @@ class BatchQueue(Generic[_Item, _Answer]):
         """Remove the oldest item, and complete its future with a result or an exception."""
         with self._changed:
             _, future, _ = self._waiting.pop(0)
+
         if not future.set_running_or_notify_cancel():
             return  # The caller canceled the future.
         if isinstance(outcome, Exception):
@@ -126,6 +131,7 @@ class Worker:
             self._wakeup.clear()
             if self.is_stopping:
                 return
+
             try:
                 pause = self._work()
             except QuorumsealError as error:
