@@ -59,10 +59,12 @@ class ServiceContext:
         self._store = bundle_writer.service_store
         self._grown = threading.Condition()
         self._local = threading.local()
+
         self.published = bundle_writer.get_published
         self.has_published = bundle_writer.has_published
         self.put_value = self._store.put_value
         self.publish_signatures = bundle_writer.publish_signatures
+
         self.release_keys: ReleaseKeyCalls | None = None
         """Answers the RPCs about release keys. The release key service sets it."""
         self.job_admission: JobAdmission | None = None
@@ -70,6 +72,7 @@ class ServiceContext:
         self.get_notification_status: Callable[[], NotificationStatus] = NotificationStatus
         """Reports who can be notified. The notification service replaces it if there are channels."""
         self.is_uploading: Callable[[CeremonyState], bool] = lambda _: False
+
         writer.watch(self._wake)
 
     @property
@@ -85,8 +88,10 @@ class ServiceContext:
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:
         """Open the current state and history of the log."""
         with self._writer.storage.reading() as transaction:
-            if (head := load_head(transaction)) is None:
+            head = load_head(transaction)
+            if head is None:
                 raise QuorumsealError("coordinator.not_set_up")
+
             outer = getattr(self._local, "reading", None)
             self._local.reading = transaction
             try:
@@ -121,40 +126,43 @@ class ServiceContext:
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         """Submit a signed statement, and return when it is in the log."""
         by_digest = {attachment.digest: attachment for attachment in attachments}
-        self._writer.run(
-            partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
-        ).result()
+        write = partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
+        self._writer.run(write).result()
 
     def check_invitation(self, key_id: str) -> None:
         """Raise an error unless the invitation with this key ID can still be used to enroll a passkey."""
         with self._writer.storage.reading() as transaction:
             snapshot = load_membership(transaction)
             head = self._writer.head
+
         invitation = snapshot.credentials.get(key_id)
         if invitation is None or invitation.page is None:
             raise QuorumsealError("enrollment.unauthorized")
-        check_usable(
-            invitation, MemberDirectory(snapshot, None if head is None else head.state), at=self.now()
-        )
+
+        state = None if head is None else head.state
+        check_usable(invitation, MemberDirectory(snapshot, state), at=self.now())
 
     def enroll(self, envelope: Envelope) -> None:
         """Store a signed enrollment, which then waits for the policy administrators to add the passkey."""
-        self._writer.run(partial(take_enrollment, envelope, self._writer.storage.organization)).result()
+        write = partial(take_enrollment, envelope, self._writer.storage.organization)
+        self._writer.run(write).result()
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
         """Return a batch of entries from position ``start``, waiting up to ``wait_seconds`` for new ones.
 
         A standby returns no entries, so that only the active coordinator sends or publishes anything.
         """
+
+        def has_entries() -> bool:
+            return self._writer.is_serving and self._size() > start
+
         with self._grown:
-            if not self._grown.wait_for(
-                lambda: self._writer.is_serving and self._size() > start, wait_seconds
-            ):
+            if not self._grown.wait_for(has_entries, wait_seconds):
                 return ()
+
         with self._writer.storage.reading() as transaction:
-            found = transaction.read_entries(start, start + _ENTRIES_PER_READ, max_bytes=MAX_DOCUMENT_BYTES)
-        entries = map(read_entry, found)
-        return [StoredEntry.of(start + index, entry) for index, entry in enumerate(entries)]
+            batch = transaction.read_entries(start, start + _ENTRIES_PER_READ, max_bytes=MAX_DOCUMENT_BYTES)
+        return [StoredEntry.of(position, read_entry(data)) for position, data in enumerate(batch, start)]
 
     def renew_status(self, max_age: timedelta) -> None:
         """Append a status entry for witnesses to cosign, unless the latest is newer than ``max_age``."""
@@ -177,7 +185,10 @@ class ServiceContext:
         """
         if release:
             record = find_export(self.get_value, release)
-            return {release: record.awaited} if record and record.awaited else {}
+            if record and record.awaited:
+                return {release: record.awaited}
+            return {}
+
         errors = self._store.errors.copy().items()
         return {name: error.holders for (_, name), error in errors if isinstance(error, HoldersAwaitedError)}
 

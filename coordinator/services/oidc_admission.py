@@ -107,19 +107,23 @@ class JobResumer:
         if not any(logged.entry.type is EntryType.POLICY for logged in entries):
             self._position += len(entries)
             return
+
         with self._context.log() as (state, history):
             resumable = list(list_resumable(state, history, at=self._context.now()))
+
         temporary_failure = None
         for ceremony in resumable:
-            if ceremony.ceremony.request_key == Key.of(self._key.public):
-                try:
-                    self._resume(ceremony, state)
-                except QuorumsealError as error:
-                    explained = explain_to_member(error)
-                    if error.code_and_cause.startswith(_FINAL_CODES):
-                        _log.warning("The job for %s must run again: %s", ceremony.release, explained.reason)
-                    else:  # An issuer that is down must not delay the jobs of another issuer.
-                        temporary_failure = explained
+            if ceremony.ceremony.request_key != Key.of(self._key.public):
+                continue
+            try:
+                self._resume(ceremony, state)
+            except QuorumsealError as error:
+                explained = explain_to_member(error)
+                if error.code_and_cause.startswith(_FINAL_CODES):
+                    _log.warning("The job for %s must run again: %s", ceremony.release, explained.reason)
+                else:  # An issuer that is down must not delay the jobs of another issuer.
+                    temporary_failure = explained
+
         if temporary_failure is not None:
             raise temporary_failure
         self._position = state.size
@@ -128,20 +132,23 @@ class JobResumer:
         now = truncate_to_milliseconds(self._context.now())
         request = draft_resumed_request(ceremony, state.policy.digest, at=now)
         with self._context.log() as (_, history):
-            requested_at = first_requested_at(
-                ceremony, ceremonies_of(history, request.product, request.version)
-            )
+            ceremonies = ceremonies_of(history, request.product, request.version)
+            requested_at = first_requested_at(ceremony, ceremonies)
+
         attachments = self._context.attachments(attachments_of(request))
         evidence = {
             file.name: attachments[file.attachment].content
             for file in require_readable(ceremony.notes).evidence
             if file.attachment in attachments
         }
-        is_same_log = ceremony.ceremony.policy.log.origin == state.policy.log.origin
+
         # Agents make the same check, so a request that fails it could never be approved.
+        is_same_log = ceremony.ceremony.policy.log.origin == state.policy.log.origin
         at = requested_at if is_same_log else now
         check_job(request, evidence, require_readable(state.settings), state.root.organization, at=at)
-        self._context.submit(sign_payload(write_payload(request), self._key), [*attachments.values()])
+
+        envelope = sign_payload(write_payload(request), self._key)
+        self._context.submit(envelope, list(attachments.values()))
 
 
 MAX_KEYS_AGE: Final = timedelta(minutes=1)
@@ -160,8 +167,10 @@ def find_job_key(settings_file: Path) -> PrivateKey | None:
 
 def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Run the coordinator's service for CI jobs, if they are enabled."""
-    if (key := find_job_key(context.settings_file)) is None:
+    key = find_job_key(context.settings_file)
+    if key is None:
         return
+
     context.job_admission = OidcAdmission(context, key).admit
     JobResumer(context, key).follow(stop)
 
@@ -177,15 +186,19 @@ class OidcAdmission:
 
     async def admit(self, header: str, state: LogState) -> AdmittedJob:
         """Check a header of the form ``Job PRODUCT@VERSION TOKEN``, and return the authenticated job."""
-        if not (parts := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
+        parts = re.fullmatch(r"Job (?P<product>[^ @]+)@(?P<version>[^ ]+) (?P<token>[^ ]+)", header)
+        if parts is None:
             raise QuorumsealError("caller.token")
-        product = check_name(parts[1])
-        version = check_version(parts[2])
-        token = parts[3].encode()
+        product = check_name(parts["product"])
+        version = check_version(parts["version"])
+        token = parts["token"].encode()
+
         settings = require_readable(state.settings)
         organization = state.root.organization
-        keys = await self._fetch_keys(find_job(settings, product).issuer)
+        job = find_job(settings, product)
+        keys = await self._fetch_keys(job.issuer)
         push = open_token(token, keys, settings, organization, product, version, at=self._context.now())
+
         start = partial(self._start, (product, version), token, keys, state)
         return AdmittedJob(person=push.person, key=self._key.public, start=start)
 
@@ -196,9 +209,11 @@ class OidcAdmission:
         thread.
         """
         at = self._context.now()
-        if issuer not in self._fetches or at - self._fetches[issuer][0] >= MAX_KEYS_AGE:
-            self._fetches[issuer] = at, asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))
-        _, fetch = self._fetches[issuer]
+        started_at, fetch = self._fetches.get(issuer, (at, None))
+        if fetch is None or at - started_at >= MAX_KEYS_AGE:
+            fetch = asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))
+            self._fetches[issuer] = (at, fetch)
+
         await asyncio.wait([fetch])
         require(fetch.exception() is None, "job.issuer")
         return fetch.result()
@@ -212,27 +227,37 @@ class OidcAdmission:
         sent: RequestReleaseForJobRequest,
     ) -> str | None:
         require(TOKEN_FILE not in sent.evidence, "request.file_name", cause="duplicate", name=TOKEN_FILE)
-        files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
+        file_names = at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))
+        files = {name: sent.evidence[name] for name in file_names}
+
+        product, version = release
         params = JobRequestParams(
             organization=state.root.organization,
-            product=release[0],
-            version=release[1],
+            product=product,
+            version=version,
             artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),
             evidence={name: digest_of(data) for name, data in files.items()},
             ticket=sent.ticket or None,
         )
+
         with self._submit_lock:
             at = self._context.now()
-            person = check_token(token, keys, require_readable(state.settings), params, at=at).person
+            push = check_token(token, keys, require_readable(state.settings), params, at=at)
+
             existing, is_logged = self._find_existing(params, token)
             if existing is not None:
+                # Every member can read a token in the log, so it must not get an upload ticket.
                 return None if is_logged else existing
+
             files[TOKEN_FILE] = token
             attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
             with self._context.log() as (_, history):
-                vetoes = vetoes_of(history, Action.RELEASE, *release)
-            payload = write_payload(_draft_request(params, person, attached, vetoes, state, at))
-            self._context.submit(sign_payload(payload, self._key), [*attached.values()])
+                vetoes = vetoes_of(history, Action.RELEASE, product, version)
+            request = _draft_request(params, push.person, attached, vetoes, state, at)
+
+            payload = write_payload(request)
+            envelope = sign_payload(payload, self._key)
+            self._context.submit(envelope, list(attached.values()))
             return read_payload(payload, Request).digest
 
     def _find_existing(self, params: JobRequestParams, token: bytes) -> tuple[str | None, bool]:
@@ -245,20 +270,30 @@ class OidcAdmission:
         with self._context.log() as (state, history):
             ceremonies = ceremonies_of(history, params.product, params.version)
             machines = require_readable(state.settings).job_machines
+
         existing = None
         is_logged = False
-        for ceremony in (ceremony for ceremony in ceremonies if ceremony.request.signer in machines):
-            evidence = require_readable(ceremony.notes).evidence
-            token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
-            for attachment in self._context.attachments(token_digests).values():
-                claims = _read_claims(attachment.content)
-                is_logged |= claims == _read_claims(token)
-                if ceremony.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:
+        for ceremony in ceremonies:
+            if ceremony.request.signer not in machines:
+                continue
+            for logged_token in self._read_tokens(ceremony):
+                claims = _read_claims(logged_token)
+                if claims == _read_claims(token):
+                    is_logged = True
+
+                is_open_or_approved = ceremony.ending in (None, EndReason.COMMITTED)
+                if is_open_or_approved and claims["aud"] == params.audience:
                     existing = ceremony.request.digest
-        require(
-            existing is not None or not is_logged, "job.used", release=f"{params.product}@{params.version}"
-        )
+
+        is_replay = is_logged and existing is None
+        require(not is_replay, "job.used", release=f"{params.product}@{params.version}")
         return existing, is_logged
+
+    def _read_tokens(self, ceremony: CeremonyState) -> list[bytes]:
+        """Return the job tokens among a request's evidence."""
+        evidence = require_readable(ceremony.notes).evidence
+        digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
+        return [attachment.content for attachment in self._context.attachments(digests).values()]
 
 
 def _read_claims(token: bytes) -> Any:
@@ -279,8 +314,11 @@ def _draft_request(
     evidence = tuple(
         Evidence(name=name, attachment=attachment.digest) for name, attachment in attached.items()
     )
+    job = find_job(require_readable(state.settings), params.product)
+    notes = RequestNotes(deadline=deadline, evidence=evidence, ticket=params.ticket, vetoes=vetoes or None)
+
     return Request(
-        signer=find_job(require_readable(state.settings), params.product).machine,
+        signer=job.machine,
         signed_at=at,
         policy=state.policy.digest,
         action=Action.RELEASE,
@@ -291,10 +329,5 @@ def _draft_request(
         waivers=frozenset(),
         lifts=frozenset(),
         on_behalf_of=person,
-        notes=RequestNotes(
-            deadline=deadline,
-            evidence=evidence,
-            ticket=params.ticket,
-            vetoes=vetoes or None,
-        ).to_json(),
+        notes=notes.to_json(),
     )

@@ -27,11 +27,16 @@ _key_lock = threading.Lock()
 def link_token(context: ServiceContext, request: str, name: str) -> str:
     """Return the token that lets one signer read one request. The first call creates the key."""
     with _key_lock:  # Otherwise, two notification channels could each create a key.
-        if (key := context.get_value(*_KEY_NAME)) is None:
-            context.put_value(*_KEY_NAME, key := secrets.token_bytes(_KEY_BYTES))
-    return hmac.digest(key, f"{request} {name}".encode(), "sha256")[:_TOKEN_BYTES].hex()
+        key = context.get_value(*_KEY_NAME)
+        if key is None:
+            key = secrets.token_bytes(_KEY_BYTES)
+            context.put_value(*_KEY_NAME, key)
+
+    mac = hmac.digest(key, f"{request} {name}".encode(), "sha256")
+    return mac[:_TOKEN_BYTES].hex()
 
 
 def passkey_link(context: ServiceContext, page: str, request: str, name: str) -> str:
     """Return a signer's link to a request on the approval page that has the origin ``page``."""
-    return f"{page}/#{request.removeprefix('sha256:')}/{name}/{link_token(context, request, name)}"
+    token = link_token(context, request, name)
+    return f"{page}/#{request.removeprefix('sha256:')}/{name}/{token}"
