@@ -211,6 +211,7 @@ def _repeat_options(options: Options) -> list[str]:
         *(("--discard", name) for name in options.discard),
         ("--address", options.address),
         ("--listen", options.listen),
+        ("--metrics", options.metrics),
         ("--database", options.database),
         ("--publish-to", options.publish_to),
         ("--passphrase-file", options.passphrase_file),
