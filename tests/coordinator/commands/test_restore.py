@@ -210,3 +210,13 @@ def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
             "quorumseal doctor"
             in run_operator_command(f"coordinator restore {copy_log(org, 'log.transfer')}").text
         )
+
+
+def test_the_suggestion_to_add_the_status_file_keeps_the_metrics_option() -> None:
+    export = copy_log(org_of_yesterday(), "export")
+
+    refused = run_operator_command(
+        f"coordinator restore {export} --new-log --metrics 127.0.0.1:7444", exit_code=2
+    )
+
+    assert "status.json --new-log --metrics 127.0.0.1:7444" in refused.err
