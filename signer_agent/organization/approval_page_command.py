@@ -39,12 +39,14 @@ def run(options: Options) -> int:
     if options.json:
         print_json({"done": True, "digest": digest_of(page), "page": page.decode()})
         return ExitCode.DONE
+
     if sys.stdout.isatty():
         command = f"quorumseal approval-page {options.url} > index.html"
         reason = "Cannot write the approval page to a terminal"
         raise UserFacingError("usage.arguments", reason, "Redirect the output to a file:", command=command)
     sys.stdout.buffer.write(page)  # Write bytes, so that the file does not depend on the locale.
     sys.stdout.buffer.flush()
+
     screen = Screen(sys.stderr)
     screen.say(Severity.FACT, f"Generated the approval page. It can connect only to {options.url}.")
     screen.add(
@@ -55,6 +57,7 @@ def run(options: Options) -> int:
 
 
 def _read_origin(text: str) -> str:
-    if not is_coordinator_origin(origin := text.lower().removesuffix("/")):
+    origin = text.lower().removesuffix("/")
+    if not is_coordinator_origin(origin):
         raise ArgumentTypeError("expected a URL without a path, such as https://releases.acme.example")
     return origin

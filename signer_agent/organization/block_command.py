@@ -68,10 +68,12 @@ def run(options: Options) -> int:
     with open_agent(options) as agent:
         state = agent.sync()
         keys = _choose_keys(agent, state, name, options.key)
+
         is_locked_out = False
         if keys:
             is_locked_out = _block(agent, screen, name, keys, options.reason, yes=options.yes)
         is_blocked = is_locked_out or {key.id for key in keys} <= agent.state.blocked
+
         if options.json:
             fingerprints = list(map(fingerprint, keys))
             print_json({"done": True, "blocked": is_blocked, "keys": fingerprints})
@@ -95,11 +97,11 @@ def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[st
     An offline key is not on the owner's laptop, so it is blocked only if it is selected.
     """
     offline = offline_keys_of(state.root, state.policy).get(name, ()) if selected else ()
-    listed = {fingerprint(key): key for key in (*keyring_of(state.policy).keys_of(name), *offline)}
-    known = {signer.name for signer in state.policy.signers}
+    everyday = keyring_of(state.policy).keys_of(name)
+    listed = {fingerprint(key): key for key in (*everyday, *offline)}
+
     command = agent.home.command("policy show --keys")
-    former = owners_in(() if name in known else policies_changing(agent.history, name))
-    if name not in known and all(owner != name for owner, _ in former.values()):
+    if not _was_ever_listed(agent, state, name):
         reason = f"No policy has ever listed a signer named {shell_quote(name)}"
         raise UserFacingError(
             "key.unlisted", reason, "To list the signers and keys, run:", cause="argument", command=command
@@ -109,7 +111,17 @@ def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[st
         raise UserFacingError(
             "key.unlisted", reason, "To list their keys, run:", cause="argument", command=command
         )
-    return [key for key_fingerprint, key in listed.items() if key_fingerprint in selected or not selected]
+
+    if not selected:
+        return list(listed.values())
+    return [key for key_fingerprint, key in listed.items() if key_fingerprint in selected]
+
+
+def _was_ever_listed(agent: Agent, state: LogState, name: str) -> bool:
+    if any(signer.name == name for signer in state.policy.signers):
+        return True
+    former = owners_in(policies_changing(agent.history, name))
+    return any(owner == name for owner, _ in former.values())
 
 
 def _block(
@@ -137,22 +149,26 @@ def _block(
         if error.code == "block.repeated":
             return False
         raise
+
     screen.say(Severity.WAITING, f"Block these keys of {name}? Only a new policy can unblock them.")
     agent_key = keyring_of(state.policy).agents.get(name)
     screen.facts(("Agent key" if key == agent_key else "Signing key", fingerprint(key)) for key in keys)
-    left = [signer for signer in state.root.signers if {key.id for key in signer.keys} - ids - state.blocked]
-    if len(left) < count_seats(state.root.quorum):
+
+    unusable = ids | state.blocked
+    able_to_sign = [signer for signer in state.root.signers if {key.id for key in signer.keys} - unusable]
+    if len(able_to_sign) < count_seats(state.root.quorum):
         warning = (
             "The administrators cannot change the policy without these keys. If one of the keys is a spare"
             " that is still safe, use --key to block only the others."
         )
         screen.say(Severity.WARNING, warning, indent=GAP)
     confirm(yes=yes)
+
     try:
         sign_and_send(agent, block, reasons)
     except QuorumsealError as error:
         # After blocking its own agent key, the agent can no longer read the log to confirm the block.
-        if (error.code, name) == ("key.blocked", agent.settings.name):
+        if error.code == "key.blocked" and name == agent.settings.name:
             return True
         raise
     return False

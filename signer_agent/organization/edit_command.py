@@ -4,7 +4,7 @@
 import os
 import subprocess
 from argparse import ArgumentParser
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 
@@ -98,44 +98,72 @@ def run(options: Options) -> int:
         renew_root=options.renew_root,
         is_unattended=options.yes,
     )
+
     has_no_edits = options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
     is_new_log = options.new_log or options.retire_before is not None
+    _check_combination(options, is_new_log=is_new_log, has_no_edits=has_no_edits)
+
+    copies = {digest_of_list(options.shipped): options.shipped} if options.shipped else {}
+    with open_agent(options) as agent:
+        state = agent.sync_if_possible()
+        if has_no_edits and copies:
+            is_uploaded = upload_again(agent, copies, as_json=options.json)
+            if is_uploaded:
+                return ExitCode.DONE
+
+        proposals.check_may_propose(agent)
+        if is_new_log:
+            return _propose_new_log(agent, options)
+
+        config = policy_config_of(state.root, state.policy)
+        edited = None
+        if has_no_edits and not copies:
+            edited = _edit(agent, config)
+
+        try:
+            config = _apply_files(config, edited or options.file, copies)
+            if copies:
+                edit_options = replace(edit_options, shipped_copies=copies)
+            exit_code = propose(agent, config, edit_options, as_json=options.json)
+        except QuorumsealError as unexplained:
+            raise _explain_failure(agent, unexplained, edited) from None
+
+        if edited:
+            remove_file(edited)
+    return exit_code
+
+
+def _check_combination(options: Options, *, is_new_log: bool, has_no_edits: bool) -> None:
+    """Fail if the options contradict each other."""
     if options.keep and options.retire_before is None:
         raise UserFacingError(
             "usage.arguments", "--keep requires --retire-before", "Add --retire-before DATE."
         )
-    if is_new_log and (options.shipped or not has_no_edits):
+
+    has_other_changes = bool(options.shipped) or not has_no_edits
+    if is_new_log and has_other_changes:
         reason = "A new log cannot be combined with other changes to the policy"
         raise UserFacingError("usage.arguments", reason, "Propose the other changes separately.")
-    copies = {digest_of_list(options.shipped): options.shipped} if options.shipped else {}
-    with open_agent(options) as agent:
-        state = agent.sync_if_possible()
-        if has_no_edits and copies and upload_again(agent, copies, as_json=options.json):
-            return ExitCode.DONE
-        proposals.check_may_propose(agent)
-        if is_new_log:
-            return _propose_new_log(agent, options)
-        config = policy_config_of(state.root, state.policy)
-        edited = _edit(agent, config) if has_no_edits and not copies else None
-        file = edited or options.file
-        try:
-            if file is not None:
-                text = read_bytes(file, MAX_POLICY_FILE_BYTES).decode(errors="replace")
-                config = read_policy_config(text, file, current=config)
-            if copies:
-                config = replace(config, settings=replace(config.settings, shipped=next(iter(copies))))
-                edit_options = replace(edit_options, shipped_copies=copies)
-            exit_code = propose(agent, config, edit_options, as_json=options.json)
-        except QuorumsealError as unexplained:
-            error = explain(unexplained, agent.home.option)
-            if edited and error.code != "policy.unchanged":
-                error.warnings = (
-                    f'Your edits are saved. To resume, pass {shell_quote(edited)} to "policy edit".',
-                )
-            raise error from None
-        if edited:
-            remove_file(edited)
-    return exit_code
+
+
+def _apply_files(config: PolicyConfig, file: str | None, shipped_copies: Mapping[str, str]) -> PolicyConfig:
+    """Return the configuration with the user's ``policy.toml`` and ``shipped.txt``, if they gave any."""
+    if file is not None:
+        text = read_bytes(file, MAX_POLICY_FILE_BYTES).decode(errors="replace")
+        config = read_policy_config(text, file, current=config)
+
+    if shipped_copies:
+        digest = next(iter(shipped_copies))
+        config = replace(config, settings=replace(config.settings, shipped=digest))
+    return config
+
+
+def _explain_failure(agent: Agent, unexplained: QuorumsealError, edited: str | None) -> UserFacingError:
+    """Explain an error, and tell a user who worked in the editor where to find their edits."""
+    error = explain(unexplained, agent.home.option)
+    if edited and error.code != "policy.unchanged":
+        error.warnings = (f'Your edits are saved. To resume, pass {shell_quote(edited)} to "policy edit".',)
+    return error
 
 
 def propose(
@@ -152,28 +180,30 @@ def propose(
     """
     context = proposals.read_policy_context(agent)
     state = context.state
-    if config.organization != (joined := state.root.organization):
+    joined = state.root.organization
+    if config.organization != joined:
         reason = f"The policy file is for {config.organization}, but you are a member of {joined}"
         command = agent.home.command("policy show --toml")
         raise UserFacingError(
             "policy.incorrect", reason, "To print your current policy, run:", command=command
         )
+
     if enrollments is None:
         pending = proposals.open_enrollments(agent.transport.get_pending(), state)
         enrollments = select_enrollments(pending, config, options, context)
     proposal = draft_change(config, options, enrollments, context, at=now())
+
     check_change(proposal, context, at=now())  # The other administrators will apply the same checks.
     if not options.renew and not proposals.changes_in(proposal, state):
         reason = "The new policy would be the same as the current policy"
         command = agent.home.command("policy show")
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
+
     for other in proposals.find_competing(agent, agent.transport.get_pending()):
         # Drafts of the same change differ only in the newest release that each administrator has seen.
-        is_same = (
-            replace(other.policy, digest=proposal.policy.digest, seen=proposal.policy.seen) == proposal.policy
-        )
-        if is_same and can_offer(other, context, options):
+        aligned = replace(other.policy, digest=proposal.policy.digest, seen=proposal.policy.seen)
+        if aligned == proposal.policy and can_offer(other, context, options):
             return proposals.show_and_sign(agent, other, context, options, as_json=as_json)
     return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
@@ -183,9 +213,11 @@ def _propose_new_log(agent: Agent, options: Options) -> int:
     before = options.retire_before
     at = now()
     retired = select_retired(context, before, set(options.keep)) if before else set()
+
     origin = f"{context.state.root.organization}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
     proposal = draft_new_log(context, retired, origin=origin, at=at)
     check_change(proposal, context, at=at)
+
     edit_options = PolicyEditOptions(is_unattended=options.yes)
     return proposals.show_and_sign(agent, proposal, context, edit_options, as_json=options.json)
 
@@ -199,10 +231,13 @@ def _edit(agent: Agent, config: PolicyConfig) -> str:
     if not editor and not can_ask():
         reason = "Cannot open an editor, because EDITOR is not set and standard input is not a terminal"
         raise UserFacingError("usage.no_terminal", reason, next_step, command=command)
+
     editor = editor or DEFAULT_EDITOR
     replace_file(file, write_policy_config(config).encode())
     with suppress(OSError, ValueError):
-        if subprocess.run([*split_command(editor), file], check=False).returncode == 0:  # noqa: S603 - the user chose the editor
+        process = subprocess.run([*split_command(editor), file], check=False)  # noqa: S603 - the user chose the editor
+        if process.returncode == 0:
             return file
+
     reason = f"The editor {shell_quote(editor)} could not be started, or exited with an error"
     raise UserFacingError("usage.editor", reason, next_step, command=command)

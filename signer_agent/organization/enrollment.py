@@ -33,8 +33,11 @@ _ENROLLED: Final = "enrolled"
 
 def check_same_member(home: AgentHome, invitation: Invitation) -> None:
     """Fail if the directory is already the agent home of another person, or for another organization."""
-    earlier = home.read_settings() if home.has_joined else None
-    if earlier and (earlier.organization, earlier.name) != (invitation.organization, invitation.name):
+    if not home.has_joined:
+        return
+
+    earlier = home.read_settings()
+    if earlier.organization != invitation.organization or earlier.name != invitation.name:
         raise other_home_error(
             home,
             f"The invitation is for {invitation.name} at {invitation.organization}, but "
@@ -46,7 +49,8 @@ def check_same_member(home: AgentHome, invitation: Invitation) -> None:
 def other_home_error(home: AgentHome, reason: str) -> UserFacingError:
     """Return the error for an invitation that needs an agent home directory of its own."""
     paths = (f"{home.directory}-{number}" for number in count(2))
-    command = AgentHome.find(next(path for path in paths if not os.path.lexists(path))).command("join")
+    unused_path = next(path for path in paths if not os.path.lexists(path))
+    command = AgentHome.find(unused_path).command("join")
     next_step = "Nothing was changed. To join in another directory, run:"
     return UserFacingError("usage.home", reason, next_step, command=command)
 
@@ -66,9 +70,12 @@ def prepare_home(
         The signing key, if this call selected or created one.
     """
     earlier = home.read_settings() if home.has_joined else None
-    certificate, signs = (
-        (None, True) if is_air_gapped else _contact_coordinator(invitation, is_new=not earlier)
-    )
+    if is_air_gapped:
+        certificate = None
+        needs_signing_key = True
+    else:
+        certificate, needs_signing_key = _contact_coordinator(invitation, is_new=not earlier)
+
     home.make_directory()
     settings = earlier or AgentSettings(
         name=invitation.name,
@@ -76,15 +83,20 @@ def prepare_home(
         coordinator="",
         agent_key=home.directory / "agent.key",
     )
+
     # The coordinator may have rejected the key from an earlier run, so the user can select a different key.
-    chooses_again = settings.key and (choice.source or choice.is_new) and not has_enrolled(home)
+    has_key_option = bool(choice.source) or choice.is_new
+    chooses_again = settings.key and has_key_option and not has_enrolled(home)
+    needs_first_key = needs_signing_key and earlier is None
     chosen = None
-    if chooses_again or (signs and earlier is None):
+    if chooses_again or needs_first_key:
         chosen = choose_key(choice, home.directory / "signing.key", screen, yes=yes)
         settings = replace(settings, key=chosen.source)
     settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
+
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
+
     pinned = save_certificate(home.directory, certificate)
     home.write_settings(replace(settings, coordinator=invitation.address, certificate=pinned))
     return chosen
@@ -104,25 +116,34 @@ def undoing_refused_enrollment(home: AgentHome, invitation: Invitation, patterns
     had_directory = home.directory.exists()
     settings = (home.settings_file, home.directory / _CERTIFICATE)
     saved = {str(path): read_bytes(str(path), MAX_DOCUMENT_BYTES) for path in settings if path in before}
+
     try:
         yield
     except QuorumsealError as error:
-        if not is_enrolled_by(home, invitation):
-            for file, content in saved.items():
-                with write_private_file(file, replace=True) as output:
-                    output.write(content)
-            for path in () if error.code.startswith("coordinator.") else matching() - before:
+        if is_enrolled_by(home, invitation):
+            raise
+
+        for file, content in saved.items():
+            with write_private_file(file, replace=True) as output:
+                output.write(content)
+
+        may_have_enrolled = error.code.startswith("coordinator.")
+        if not may_have_enrolled:
+            for path in matching() - before:
                 remove_file(str(path))
-            if not had_directory:
-                with suppress(OSError):  # The directory was never created, or is not empty.
-                    home.directory.rmdir()
+        if not had_directory:
+            with suppress(OSError):  # The directory was never created, or is not empty.
+                home.directory.rmdir()
         raise
 
 
 def enroll(agent: Agent, invitation: Invitation, new_key: PrivateKey | None = None) -> None:
     """Send the agent's public keys to the coordinator, with ``new_key`` in place of its signing key."""
     settings = agent.settings
-    signing = [new_key or agent.open_signing_key()] if settings.key else []
+    signing = []
+    if settings.key:
+        signing.append(new_key or agent.open_signing_key())
+
     enrollment = Enrollment(
         organization=settings.organization,
         name=settings.name,
@@ -131,9 +152,11 @@ def enroll(agent: Agent, invitation: Invitation, new_key: PrivateKey | None = No
         voucher=Key.of(invitation.key.public),
     )
     envelope = sign_enrollment(enrollment, [*signing, agent.agent_key, invitation.key])
+
     if agent.is_air_gapped:
         agent.transport.enroll(envelope)
         return
+
     with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as transport:
         try:
             transport.enroll(envelope)
@@ -164,8 +187,8 @@ def has_enrolled(home: AgentHome) -> bool:
 
 def own_keys(agent: Agent) -> tuple[Key, ...]:
     """Return the user's signing key, if they have one, followed by their agent key."""
-    sources = filter(None, (agent.find_key_source(), str(agent.settings.agent_key)))
-    return tuple(Key.of(read_public_key(source)) for source in sources)
+    sources = (agent.find_key_source(), str(agent.settings.agent_key))
+    return tuple(Key.of(read_public_key(source)) for source in sources if source)
 
 
 def _contact_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
@@ -173,7 +196,9 @@ def _contact_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes
     from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
 
     certificate = fetch_certificate(invitation.address, invitation.fingerprint)
-    return certificate, is_new and fetch_needs_signing_key(invitation, certificate)
+    if not is_new:
+        return certificate, False
+    return certificate, fetch_needs_signing_key(invitation, certificate)
 
 
 def save_certificate(directory: Path, certificate: bytes | None) -> Path | None:

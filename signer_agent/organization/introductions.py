@@ -11,7 +11,7 @@ therefore detected even if the new signer accepted a false invitation.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -41,7 +41,7 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
 from signer_agent.organization.join_confirmation import check_code_of_log
-from signer_agent.organization.key_selection import find_key
+from signer_agent.organization.key_selection import find_key, find_keys
 from signer_agent.organization.screens import code_as_argument, draw_code
 
 _LINE: Final = "paste the line that they send you"
@@ -81,8 +81,9 @@ def write_invitation(invitation: Invitation, state: LogState, inviter: str) -> s
 
 def split_invitation(line: str) -> tuple[Invitation, SentCode | None]:
     """Parse a line into its invitation and its verification code. The operator's invitations have no code."""
-    if found := re.fullmatch(r"(.+)/([a-z0-9._-]{1,64})/([0-9]+:[0-9-]+)", line.strip()):
-        return read_invitation(found[1]), SentCode(found[2], found[3])
+    if match := re.fullmatch(r"(.+)/([a-z0-9._-]{1,64})/([0-9]+:[0-9-]+)", line.strip()):
+        invitation, inviter, code = match.groups()
+        return read_invitation(invitation), SentCode(inviter, code)
     return read_invitation(line), None
 
 
@@ -107,12 +108,15 @@ def own_replies(agent: Agent) -> set[Reply]:
     """Return replies for the keys on this computer, which their owner does not need to confirm."""
     settings = agent.settings
     agent_key = find_key(str(settings.agent_key))
-    signing = [*filter(None, map(find_key, filter(None, (settings.key, settings.next_key))))]
-    if signing[1:] and signing[1] in agent.state.policy.keys:
-        signing = signing[1:]  # The next key has taken over, so the other one is retired.
-    digits = [joint_fingerprint(key, agent_key) for key in signing if agent_key]
-    digits += map(fingerprint, filter(None, map(find_key, settings.offline_keys)))
-    return {Reply(settings.name, own) for own in digits}
+    signing = find_keys(source for source in (settings.key, settings.next_key) if source)
+    if len(signing) == 2 and signing[1] in agent.state.policy.keys:
+        del signing[0]  # The next key has taken over, so the other one is retired.
+
+    fingerprints = []
+    if agent_key:
+        fingerprints += [joint_fingerprint(key, agent_key) for key in signing]
+    fingerprints += [fingerprint(key) for key in find_keys(settings.offline_keys)]
+    return {Reply(settings.name, digits) for digits in fingerprints}
 
 
 def confirm_new_keys(
@@ -124,29 +128,44 @@ def confirm_new_keys(
     options: PolicyEditOptions,
 ) -> None:
     """Fail unless the owners have confirmed all new keys in a proposal, through ``--key`` or at a prompt."""
-    replies = {*options.confirmed}
-    own = own_replies(agent)
+    replies = set(options.confirmed)
+    local_replies = own_replies(agent)
     find_missing = partial(
         find_unconfirmed_keys, proposal, state, agent.history, enrollments, lost=options.new_keys_for
     )
-    unconfirmed = find_missing(own)
+    unconfirmed = find_missing(local_replies)
     offline = new_offline_keys(proposal.root or state.root, proposal.policy, state)
-    for name, keys in unconfirmed.items() if not options.is_unattended else ():
-        offline_keys = {key for _, key in offline} & find_missing(replies | own).get(name, set())
-        if keys - {key for _, key in offline} and all(reply.name != name for reply in replies):
-            action = _PHONE if all(key.is_passkey for key in keys) else _LINE
-            replies.add(_ask_for_reply(screen, name, action, is_own=name == agent.settings.name))
-        replies.update(_ask_for_reply(screen, name, _OFFLINE) for _ in offline_keys)
+
+    # 1. Ask for the replies that --key did not provide.
+    if not options.is_unattended:
+        offline_keys = {key for _, key in offline}
+        for name, keys in unconfirmed.items():
+            missing_keys = find_missing(replies | local_replies).get(name, set())
+            everyday_keys = keys - offline_keys
+            has_replied = any(reply.name == name for reply in replies)
+            if everyday_keys and not has_replied:
+                action = _PHONE if all(key.is_passkey for key in keys) else _LINE
+                replies.add(_ask_for_reply(screen, name, action, is_own=name == agent.settings.name))
+            for _ in missing_keys & offline_keys:
+                replies.add(_ask_for_reply(screen, name, _OFFLINE))
+
+    # 2. Check the replies against the proposal and the log.
     check_replies_listed(proposal, replies)
-    check_all_confirmed(find_missing(replies | own), replies)
+    check_all_confirmed(find_missing(replies | local_replies), replies)
     for reply in replies:
         _check_code(agent, reply, state)
+
+    # 3. A fingerprint alone says nothing about the owner's log, so they must then compare a code.
     for name, keys in unconfirmed.items():
         screen.say(Severity.PROVED, f"The new keys match what you received from {name}.", indent=GAP)
         has_log = not all(key.is_passkey or (name, key) in offline for key in keys)
-        if has_log and not any(reply.code for reply in replies if reply.name == name):
+        if has_log and not _has_sent_code(name, replies):
             heading = f'Read this code to {name}. Sign only if "quorumseal join --code" accepts it there.'
             draw_code(screen, heading, format_log_verification_code(state))
+
+
+def _has_sent_code(name: str, replies: Set[Reply]) -> bool:
+    return any(reply.code for reply in replies if reply.name == name)
 
 
 def _ask_for_reply(screen: Screen, name: str, action: str, *, is_own: bool = False) -> Reply:
@@ -154,6 +173,7 @@ def _ask_for_reply(screen: Screen, name: str, action: str, *, is_own: bool = Fal
     prompt = f"Call {name}, and {action}: "
     if is_own and action is _LINE:
         prompt = 'Paste the line that your own "join" or "key rotate" printed: '
+
     while answer := ask(prompt):
         reply = find_reply(answer) or find_reply(f"{name}/{answer}")
         if reply and reply.name == name:
@@ -168,11 +188,14 @@ def _ask_for_reply(screen: Screen, name: str, action: str, *, is_own: bool = Fal
 def _check_code(agent: Agent, reply: Reply, state: LogState) -> None:
     """Raise ``join.code`` unless a reply's code is in this agent's log, and covers the active policy."""
     if reply.code is None:
-        return None
+        return
+
     agent.sync_if_possible()  # The log may have grown while the administrator waited for the reply.
     with suppress(UserFacingError):
         active = load_policy(agent.history, state.policy.digest)
-        return check_code_of_log(reply.code, agent.replica, covering=active.position)
+        check_code_of_log(reply.code, agent.replica, covering=active.position)
+        return
+
     raise UserFacingError(
         "join.code",
         f"Nothing was signed, because the code from {reply.name} does not match your log and active policy",

@@ -103,10 +103,13 @@ def run(options: Options) -> int:
     home = AgentHome.find(options.home)
     screen = open_screen(as_json=options.json)
     is_air_gapped = bool(options.out or options.source)
-    is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation, sent = (None, None) if is_resuming else _read_invitation(options.line)
-    if invitation is not None:
+    is_resuming = options.line is None and _can_resume(home, is_air_gapped=is_air_gapped)
+
+    invitation = sent = None
+    if not is_resuming:
+        invitation, sent = _read_invitation(options.line)
         check_same_member(home, invitation)
+
     is_first_time = not home.has_joined or home.read_trust() is None
     with ExitStack() as stack:
         chosen = None
@@ -117,19 +120,33 @@ def run(options: Options) -> int:
             chosen = prepare_home(
                 home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes
             )
+
         agent = stack.enter_context(open_agent(options, waits_seconds=0 if options.no_wait else inf))
         if chosen and chosen.made:
             agent.cache_unlocked_key(chosen.source, chosen.made)
-        join = _join_first_time if is_first_time else _join_again
-        if (exit_code := join(agent, screen, options, invitation, sent)) is not None:
+
+        if is_first_time:
+            exit_code = _join_first_time(agent, screen, options, invitation, sent)
+        else:
+            exit_code = _join_again(agent, screen, options, invitation, sent)
+        if exit_code is not None:
             return exit_code
+
         state = agent.sync()
         if options.code is not None:
             check_any_code(options.code, agent)
+
         if is_resuming and not (is_first_time or options.json):
             screen.command("If you have a new invitation, run:", home.command("join -"))
         _report_joined(agent, state, screen, is_invited=sent is not None, as_json=options.json)
     return ExitCode.DONE
+
+
+def _can_resume(home: AgentHome, *, is_air_gapped: bool) -> bool:
+    """Return whether an earlier run got far enough that this one needs no invitation."""
+    if not home.has_joined:
+        return False
+    return is_air_gapped or has_enrolled(home)
 
 
 def _join_first_time(
@@ -139,19 +156,22 @@ def _join_first_time(
     if invitation is not None and not is_enrolled_by(agent.home, invitation):
         enroll(agent, invitation)
         record_enrollment(agent, invitation)
-    # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
+
     code = options.code
-    is_code_sent = options.line not in (None, "-")
     inviter = None
     if sent is not None and code is None and not options.yes:
         code = sent.code
         inviter = sent.inviter
+
+    # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
+    is_code_sent = options.line not in (None, "-")
     confirmation = JoinConfirmation(
         agent, screen, code=code, is_code_sent=is_code_sent, inviter=inviter, yes=options.yes
     )
     waits = not (options.no_wait or agent.is_air_gapped)
     if confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
         return None
+
     _report_waiting(agent, confirmation, screen, as_json=options.json)
     return ExitCode.WAITING if waits else ExitCode.DONE
 
@@ -163,12 +183,19 @@ def _join_again(
     with trying_address(agent, invitation):
         if follow_recovery(agent, screen, code=options.code, yes=options.yes):
             options.code = None  # The code was that of the restored log, and not that of the proposal.
+
         if invitation is None:
-            return _sign_new_log(agent, options) if agent.replica.is_closed else None
+            if agent.replica.is_closed:
+                return _sign_new_log(agent, options)
+            return None
+
         # After a split view, no log verifies until the administrators have signed a new one.
-        if agent.replica.has_split_view and (exit_code := _sign_new_log(agent, options)) is not None:
-            save_settings(agent, screen)
-            return exit_code
+        if agent.replica.has_split_view:
+            exit_code = _sign_new_log(agent, options)
+            if exit_code is not None:
+                save_settings(agent, screen)
+                return exit_code
+
         _use_invitation(agent, screen, options, invitation, sent)
     return _sign_new_log(agent, options)
 
@@ -181,20 +208,25 @@ def _use_invitation(
     is_unused = not is_enrolled_by(agent.home, invitation)
     if choice.passphrase_file is not None:
         agent.settings = replace(agent.settings, passphrase_file=choice.passphrase_file)
+
     enrolls = is_unused and needs_to_enroll(agent)
     resets = is_unused and not enrolls and sent is not None
-    if choice.is_new and is_unused and not (resets or agent.is_air_gapped):
+    wants_new_key = choice.is_new and is_unused
+    if wants_new_key and not resets and not agent.is_air_gapped:
         raise other_home_error(
             agent.home,
             "This agent already has keys, and only an invitation from an administrator can replace them",
         )
+
     if enrolls:
         enroll(agent, invitation)
+
     check_serves_own_log(agent)
     if sent is not None:
         check_any_code(sent.code, agent)
     if options.code is not None:
         check_any_code(options.code, agent, [proposal.policy for proposal in _find_new_logs(agent)])
+
     if resets:
         replace_lost_key(agent, invitation, choice, screen, yes=options.yes)
     save_settings(agent, screen)
@@ -215,21 +247,25 @@ def _sign_new_log(agent: Agent, options: Options) -> int | None:
     """
     state = agent.sync_if_possible()
     new_logs = _find_new_logs(agent)
-    if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
+    is_administrator = any(signer.name == agent.settings.name for signer in state.root.signers)
+    if not new_logs or not is_administrator:
         return None
+
     if len({proposal.policy.digest for proposal in new_logs}) > 1:
         reason = "Nothing was signed, because several new logs are proposed, and one may be an attacker's"
         next_step = "Ask the operator which log key is genuine, and sign that proposal by name. To list them:"
         raise UserFacingError(
             "proposal.needs_review", reason, next_step, command=agent.home.command("policy show")
         )
+
+    proposal = new_logs[0]
     if options.code is not None:
-        check_code_of_policy(options.code, new_logs[0].policy)
+        check_code_of_policy(options.code, proposal.policy)
     if options.yes:  # A code is no substitute for a name, because the operator may have supplied it.
-        check_may_sign_unnamed(agent, new_logs[0], read_policy_context(agent))
-    return sign_pending_proposal(
-        agent, name_of(new_logs[0]), PolicyEditOptions(is_unattended=options.yes), as_json=options.json
-    )
+        check_may_sign_unnamed(agent, proposal, read_policy_context(agent))
+
+    edit_options = PolicyEditOptions(is_unattended=options.yes)
+    return sign_pending_proposal(agent, name_of(proposal), edit_options, as_json=options.json)
 
 
 def _find_new_logs(agent: Agent) -> list[Proposal]:
@@ -259,15 +295,15 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
 
 def _report_joined(agent: Agent, state: LogState, screen: Screen, *, is_invited: bool, as_json: bool) -> None:
     settings = agent.settings
-    home = agent.home
     unlisted = find_unlisted_keys(agent)
     reply = reply_of(settings.name, unlisted, state) if unlisted else None
+
     if as_json:
         answer = {"done": True, "listed": is_listed(agent), "code": format_log_verification_code(state)}
         print_json({**_own_json(agent, unlisted), **answer, "reply": str(reply) if reply else None})
     elif settings.key is None:
         screen.say(Severity.PROVED, f"You joined {settings.organization} with read-only access to its log.")
-        screen.command("To verify the log:", home.command("audit check"))
+        screen.command("To verify the log:", agent.home.command("audit check"))
     elif reply is None:
         _draw_listed_signer(agent, state, screen)
     else:
@@ -277,10 +313,12 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, is_invited:
 def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     release_rules = (rule for rule in state.policy.rules if rule.action is Action.RELEASE)
     product = min(product for rule in release_rules for product in rule.products)
+
     organization = state.root.organization
     name = agent.settings.name
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
     screen.line()
+
     settings = state.settings if isinstance(state.settings, PolicySettings) else PolicySettings()
     if name in settings.publishers:
         tables = [f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name]
@@ -300,13 +338,20 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
 
     if holders:
         label = f"The operators of {all_of(holders)} will check your keys. Send each this line yourself:"
-        screen.command(label, str(Reply(name, joint_fingerprint(*own_keys(agent)))))
+        reply = Reply(name, joint_fingerprint(*own_keys(agent)))
+        screen.command(label, str(reply))
+    _draw_first_steps(agent, screen, settings, product)
+
+
+def _draw_first_steps(agent: Agent, screen: Screen, settings: PolicySettings, product: str) -> None:
+    """Tell an initial signer how to give users a trust file, and how to request the first release."""
     screen.command(
         "Give your users a trust file through a channel that is separate from your downloads. To create it:",
         agent.home.command("policy show --trust trust.json"),
     )
     verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
     screen.command("They can then verify a release:", verify)
+
     if job := settings.job_of(product):
         label = f"To request your first release, commit {job.workflow}, and then run:"
         screen.command(label, "git tag v1.0 && git push origin HEAD v1.0")
@@ -340,8 +385,11 @@ def _draw_unlisted_signer(
     draw_reply(screen, reply, state)
     if is_invited or is_listed(agent):  # An administrator's command is already waiting for the reply.
         return
+
+    hint = ""
     if name not in keyring.signing:
         subcommand = f"team add {name} ROLE"
+        hint = " (with --machine for a machine signer)"
     elif not keyring.signing[name]:
         subcommand = f"team add {name}"
     elif state.blocked & {key.id for key in keyring.keys_of(name)}:
@@ -351,7 +399,6 @@ def _draw_unlisted_signer(
         )
     else:
         subcommand = f"team reset {name}"
-    hint = " (with --machine for a machine signer)" if name not in keyring.signing else ""
     screen.command(f"To propose the change, an administrator runs{hint}:", f"quorumseal {subcommand}")
 
 

@@ -107,6 +107,7 @@ class JoinConfirmation:
         self._is_code_sent = is_code_sent
         self._inviter = inviter
         self._confirmed_file = str(agent.home.directory / "confirmed")
+
         self._shown: str | None = None
         self.awaited: tuple[str, ...] = ()
         self._step = ""
@@ -117,16 +118,19 @@ class JoinConfirmation:
         """Poll until the organization exists, and then pin its root of trust. Return False on a timeout."""
         until = time.monotonic() + timeout_seconds
         pause = _FIRST_PAUSE_SECONDS
-        while (
-            state := self._agent.read_unconfirmed() or self._advance_setup(waits=timeout_seconds > 0)
-        ) is None:
+        while True:
+            state = self._agent.read_unconfirmed()
+            if state is None:
+                state = self._advance_setup(waits=timeout_seconds > 0)
+            if state is not None:
+                self._pin(state)
+                return True
+
             if time.monotonic() >= until:
                 return False
             self._report_progress()
             time.sleep(pause)
             pause = min(pause * 1.2, _MAX_PAUSE_SECONDS)
-        self._pin(state)
-        return True
 
     @property
     def waits_for(self) -> str:
@@ -135,12 +139,18 @@ class JoinConfirmation:
 
     def draw_withdrawal(self) -> None:
         """Show how the setup can continue without a person who is away."""
-        if self.awaited:
-            # The coordinator supplies the names, so only a valid name may become part of a command.
-            is_known = len(self.awaited) == 1 and re.fullmatch("[a-z0-9][a-z0-9._-]*", self.awaited[0])
-            name = self.awaited[0] if is_known else "NAME"
-            label = f"To continue without {name if is_known else 'someone'}, run this on the coordinator:"
-            self._screen.command(label, f"quorumseal coordinator invite {name} --withdraw")
+        if not self.awaited:
+            return
+
+        # The coordinator supplies the names, so only a valid name may become part of a command.
+        if len(self.awaited) == 1 and re.fullmatch("[a-z0-9][a-z0-9._-]*", self.awaited[0]):
+            name = whom = self.awaited[0]
+        else:
+            name = "NAME"
+            whom = "someone"
+
+        label = f"To continue without {whom}, run this on the coordinator:"
+        self._screen.command(label, f"quorumseal coordinator invite {name} --withdraw")
 
     def _report_progress(self) -> None:
         """Say whom the setup is waiting for, and afterward print one short line for each change."""
@@ -161,20 +171,23 @@ class JoinConfirmation:
             self._step = "join"
             self.awaited = tuple(visible(name, limit=64) for name in pending.invited)
             return None
+
         # This check comes first because it limits the proposal's size, and thus the cost of all later steps.
         check_valid_successor(pending.proposals[0], None, MemoryStore())
         proposal = merge_proposals(None, pending.proposals[0], None)
-        if agent.settings.key is not None and any(
-            signer.name == agent.settings.name for signer in proposal.policy.signers
-        ):
+        is_initial_signer = any(signer.name == agent.settings.name for signer in proposal.policy.signers)
+        if agent.settings.key is not None and is_initial_signer:
             proposal = self._sign(proposal, waits=waits)
+
         self._step = "sign"
         self.awaited = awaited_signers(proposal, None)
-        return None if self.awaited else agent.read_unconfirmed()
+        if self.awaited:
+            return None
+        return agent.read_unconfirmed()
 
     def _sign(self, proposal: Proposal, *, waits: bool) -> Proposal:
         agent = self._agent
-        settings = self._agent.settings
+        settings = agent.settings
         policy = proposal.policy
         if self._shown == policy.digest:
             return proposal
@@ -182,14 +195,17 @@ class JoinConfirmation:
             reason = "The coordinator now proposes a different first policy from the one that you were shown"
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
             raise UserFacingError("join.mismatch", reason, next_step, cause="policy")
+
         root = check_first_policy(proposal, settings.organization, settings.name, own_keys(agent), at=now())
         self.first_code = format_verification_code(policy.digest)
         if self._yes and self._code is None and not waits:
             return proposal  # A script must be able to collect the code before anyone signs.
+
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
             self._confirm_first_policy(root, policy, signs=signs)
         self._shown = policy.digest
+
         if signs:
             proposal = sign_proposal(proposal, agent.open_signing_key(), None)
             agent.transport.put_proposal(proposal)
@@ -206,26 +222,32 @@ class JoinConfirmation:
         draw_first_policy(screen, root, policy, at=now())
         text = f"The policy lists your keys, and no others, under the name {name}."
         screen.say(Severity.PROVED, text, indent=GAP)
+
+        own_code = format_verification_code(policy.digest)
         if self._code is None:
             heading = (
                 "Call the other signers and compare this code. If anyone sees a different code, do not sign."
             )
-            draw_code(screen, heading, format_verification_code(policy.digest))
+            draw_code(screen, heading, own_code)
         else:
             check_code_of_policy(self._code, policy)
-        self._confirm(format_verification_code(policy.digest), signs=signs, draw_all=draw_all)
+        self._confirm(own_code, signs=signs, draw_all=draw_all)
+
         # A team of two has no choice, but a team that has left someone out could wait for them instead.
         is_incomplete = not all(signer.keys for signer in policy.signers)
-        if signs and is_incomplete and (names := necessary_administrators(root)):
-            draw_marked(
-                screen, Severity.WARNING, notice_texts([notice("no_spare_administrator", names=names)])
-            )
-            confirm_no_spare(yes=self._yes)
+        if signs and is_incomplete:
+            names = necessary_administrators(root)
+            if names:
+                warnings = notice_texts([notice("no_spare_administrator", names=names)])
+                draw_marked(screen, Severity.WARNING, warnings)
+                confirm_no_spare(yes=self._yes)
+
         replace_file(self._confirmed_file, f"{root.digest} {policy.digest}".encode())
 
     def _has_confirmed(self, root: str, policy: str) -> bool:
-        exists = os.path.lexists(self._confirmed_file)
-        return exists and read_bytes(self._confirmed_file, MAX_DOCUMENT_BYTES) == f"{root} {policy}".encode()
+        if not os.path.lexists(self._confirmed_file):
+            return False
+        return read_bytes(self._confirmed_file, MAX_DOCUMENT_BYTES) == f"{root} {policy}".encode()
 
     def _pin(self, state: LogState) -> None:
         """Pin the first root of trust. The verification code covers it through a chain of digests."""
@@ -235,10 +257,12 @@ class JoinConfirmation:
             reason = f"This coordinator serves the log of {state.root.organization}, not of {organization}"
             next_step = "Ask the coordinator's operator for a new invitation."
             raise UserFacingError("join.mismatch", reason, next_step, cause="organization")
+
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
             self._confirm_existing(state)
         elif self._code is not None:
             check_any_code(self._code, self._agent)
+
         trust = TrustFile(
             organization=organization,
             root=first_root,
@@ -255,20 +279,25 @@ class JoinConfirmation:
             next_step = "Do not trust this coordinator, and warn your colleagues."
             raise UserFacingError("join.mismatch", reason, next_step, cause="policy")
         check_size(state.root, state.policy)
+
         screen = self._screen
-        name = self._agent.settings.name
         expiry = expiry_text(state.policy.expires)
         screen.say(Severity.WAITING, f"Join {state.root.organization}? Its policy expires on {expiry}.")
         draw_policy(screen, state.root, state.policy, at=now())
+
+        name = self._agent.settings.name
         other_keys = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))
         if any(key.id not in state.blocked for key in other_keys):
             text = f"The policy lists keys for {name} that are not in this agent home directory."
             screen.say(Severity.WARNING, text, indent=GAP)
+
+        # An invitation's code that predates the active policy must still match, but it is not enough.
         active = load_policy(self._agent.history, state.policy.digest).position
         if self._inviter and self._code and not _is_code_of_log(self._code, self._agent.replica, active):
             check_code_of_log(self._code, self._agent.replica, covering=0)
             screen.say(Severity.FACT, "The policy has changed since the invitation was written.", indent=GAP)
             self._code = self._inviter = None
+
         if self._code is None:
             heading = 'Call a colleague, and check that "quorumseal policy show" gives them this code.'
             draw_code(screen, heading, format_log_verification_code(state))
@@ -296,6 +325,7 @@ class JoinConfirmation:
                 "Get the verification code from a colleague's screen, not from this one, and add --code CODE."
             )
             raise UserFacingError("join.code", reason, next_step)
+
         if signs:
             confirm(yes=self._yes, show_change=draw_all, shows=_ALL)
         elif not self._yes and not is_confirmed("trust this organization", show_diff=draw_all, shows=_ALL):
@@ -326,18 +356,25 @@ def check_code_of_log(code: str, replica: Replica, *, covering: int) -> None:
 
 
 def _is_code_of_log(code: str, replica: Replica, covering: int) -> bool:
-    if found := _CODE_OF_LOG.fullmatch(without_separators(code)):
-        size = int(found[1])
-        for log in replica.logs():
-            is_within = max(covering - log.first, 0) < size <= log.size
-            if is_within and "".join(verification_code_groups(replica.tree_at(log, size).root())) == found[2]:
+    match = _CODE_OF_LOG.fullmatch(without_separators(code))
+    if match is None:
+        return False
+    size = int(match[1])
+    digits = match[2]
+
+    for log in replica.logs():
+        index_to_cover = max(covering - log.first, 0)
+        if index_to_cover < size <= log.size:
+            root_hash = replica.tree_at(log, size).root()
+            if "".join(verification_code_groups(root_hash)) == digits:
                 return True
     return False
 
 
 def check_any_code(code: str, agent: Agent, proposed: Iterable[Policy] = ()) -> None:
     """Accept the code of any policy or log state, for an agent that has already pinned its root of trust."""
-    if not _matches_any(code, chain(proposed, (logged.policy for logged in all_policies(agent.history)))):
+    adopted = (logged.policy for logged in all_policies(agent.history))
+    if not _matches_any(code, chain(proposed, adopted)):
         check_code_of_log(code, agent.replica, covering=0)
 
 

@@ -3,6 +3,7 @@
 
 import os
 from argparse import ArgumentParser
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -78,12 +79,13 @@ class ChosenKey(Frozen, kw_only=False):
 def add_key_options(parser: ArgumentParser) -> None:
     """Add the options that select a signing key and its passphrase."""
     key = parser.add_mutually_exclusive_group()
-    passphrase = parser.add_mutually_exclusive_group()
     key.add_argument("--key", metavar="SOURCE", help="a key file, an ssh-add -l fingerprint, or ADDRESS#PEM")
     key.add_argument(
         "--new-key", action="store_true", help="create a key, even if an earlier attempt chose another"
     )
     add_classical_option(parser)
+
+    passphrase = parser.add_mutually_exclusive_group()
     passphrase.add_argument("--passphrase-file", metavar="FILE", help="always read the passphrase from FILE")
     passphrase.add_argument("--no-passphrase", action="store_true", help="store a new key unencrypted")
 
@@ -95,13 +97,19 @@ def add_classical_option(parser: ArgumentParser) -> None:
 
 def choose_key(choice: KeyOptions, new_file: Path, screen: Screen, *, yes: bool) -> ChosenKey:
     """Return the key that ``--key`` specifies, or else a new key in ``new_file``."""
-    if (chosen := choice.source) is None:
+    chosen = choice.source
+    if chosen is None:
         return make_key(choice, new_file)
+
     public = read_public_key(chosen)
+    if public.is_hybrid or choice.is_classical:
+        return ChosenKey(chosen)
+
     is_hardware = not public.is_plain or chosen.startswith((SSH_AGENT, *SERVICES))
     may_decline = is_hardware and not yes and can_ask()
-    if public.is_hybrid or choice.is_classical or (may_decline and not _wants_second_key(screen)):
+    if may_decline and not _wants_second_key(screen):
         return ChosenKey(chosen)
+
     source = add_second_key(chosen, new_file.parent)
     screen.say(
         Severity.FACT, "Your key is paired with a second, post-quantum key. You cannot sign without it."
@@ -125,6 +133,12 @@ def find_key(source: str) -> Key | None:
     return None
 
 
+def find_keys(sources: Iterable[str]) -> list[Key]:
+    """Return the public keys at those sources that are available."""
+    keys = (find_key(source) for source in sources)
+    return [key for key in keys if key is not None]
+
+
 def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
     """Sign an enrollment with each of the given keys, which proves that the sender has the private keys."""
     return join_envelopes(sign_payload(write_payload(enrollment), key) for key in keys)
@@ -133,25 +147,35 @@ def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
 def _wants_second_key(screen: Screen) -> bool:
     screen.line("Your key's device cannot make post-quantum signatures. Add a second key in a file?")
     screen.facts(_SECOND_KEY_CHOICES.items())
-    while (answer := ask("Type 1 or 2, or press Enter for a hybrid key: ")) not in ("", "1", "2"):
-        pass
-    return answer != "2"
+    while True:
+        answer = ask("Type 1 or 2, or press Enter for a hybrid key: ")
+        if answer in ("", "1"):
+            return True
+        if answer == "2":
+            return False
 
 
 def _new_passphrase(choice: KeyOptions) -> bytes | None:
     if choice.no_passphrase:
         return None
+
     if choice.passphrase_file is not None:
         if passphrase := read_passphrase(str(choice.passphrase_file), ""):
             return passphrase
         reason = f"The first line of {shell_quote(str(choice.passphrase_file))} is empty"
         raise UserFacingError("usage.file", reason, "Put a passphrase on that line, or use --no-passphrase.")
+
     if not can_ask():
         reason = "Cannot prompt for the new key's passphrase, because standard input is not a terminal"
         raise UserFacingError("usage.no_terminal", reason, "Add --passphrase-file FILE or --no-passphrase.")
+
     prompt = "Enter a passphrase for your new signing key: "
-    repeat = "Confirm the passphrase: "
-    while not (passphrase := read_passphrase(None, prompt)) or passphrase != read_passphrase(None, repeat):
-        problem = "The passphrases do not match" if passphrase else "The passphrase cannot be empty"
+    while True:
+        passphrase = read_passphrase(None, prompt)
+        if not passphrase:
+            problem = "The passphrase cannot be empty"
+        elif passphrase != read_passphrase(None, "Confirm the passphrase: "):
+            problem = "The passphrases do not match"
+        else:
+            return passphrase
         prompt = f"{problem}. Enter a passphrase: "
-    return passphrase

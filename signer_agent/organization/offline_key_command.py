@@ -51,18 +51,21 @@ def run(options: Options) -> int:
     home = AgentHome.find(options.home)
     file = Path(options.file).expanduser().absolute()
     settings = home.read_settings()
+
     # The agent's passphrase file is deliberately not used, because a thief would get it with the laptop.
     chosen = make_key(KeyOptions(no_passphrase=options.no_passphrase), file)
     key = Key.of(read_public_key(chosen.source))
-    home.write_settings(
-        replace(settings, offline_keys=tuple(sorted({*settings.offline_keys, chosen.source})))
-    )
+    offline_keys = sorted({*settings.offline_keys, chosen.source})
+    home.write_settings(replace(settings, offline_keys=tuple(offline_keys)))
+
     line = write_offline_keys(settings.name, [key]).strip()
     if options.json:
         print_json({"done": True, "key": fingerprint(key), "toml": line})
         return ExitCode.DONE
+
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, f"{'Created' if chosen.made else 'Found'} your offline key: {fingerprint(key)}")
+    verb = "Created" if chosen.made else "Found"
+    screen.say(Severity.FACT, f"{verb} your offline key: {fingerprint(key)}")
     screen.command("If the policy does not list it yet, put this line under [root.offline_keys]:", line)
     screen.command("Read the fingerprint to the other administrators, and run:", home.command("policy edit"))
     return ExitCode.DONE

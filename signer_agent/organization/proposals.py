@@ -66,7 +66,7 @@ from signer_agent.organization.affected_work import (
 )
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.introductions import confirm_new_keys, own_replies
-from signer_agent.organization.key_selection import find_key
+from signer_agent.organization.key_selection import find_key, find_keys
 from signer_agent.organization.screens import (
     TRANSFER_HINT,
     confirm_no_spare,
@@ -114,11 +114,11 @@ def read_policy_context(agent: Agent) -> PolicyContext:
 
 def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:
     """Return the pending enrollments that have valid signatures and are for this organization."""
-    found = []
+    verified = []
     for envelope in pending.enrollments:
         with suppress(QuorumsealError):
-            found.append(open_enrollment(envelope))
-    return [enrollment for enrollment in found if enrollment.organization == state.root.organization]
+            verified.append(open_enrollment(envelope))
+    return [enrollment for enrollment in verified if enrollment.organization == state.root.organization]
 
 
 def changes_in(proposal: Proposal, state: LogState) -> Sequence[PolicyChange]:
@@ -131,7 +131,8 @@ def name_of(proposal: Proposal) -> str:
 
     The digest is not truncated, so no one can craft a second proposal that ``--yes`` would sign in its place.
     """
-    return b32encode(bytes.fromhex(proposal.policy.digest.partition(":")[2])).decode().rstrip("=").lower()
+    digest = bytes.fromhex(proposal.policy.digest.partition(":")[2])
+    return b32encode(digest).decode().rstrip("=").lower()
 
 
 def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
@@ -141,11 +142,13 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
     """
     root = agent.state.root
     _check_offline_keys_present(agent, proposal)
+
     if not _own_sources(agent, root.keys):
         reason = f"This agent has no administrator's key, and a policy change requires {root_text(root)}"
         raise UserFacingError(
             "proposal.not_allowed", reason, "Ask a policy administrator to run this command."
         )
+
     if proposal is not None and not _own_sources(agent, (proposal.root or root).keys):
         reason = "You cannot propose a change that removes all of this agent's keys from the root of trust"
         raise UserFacingError(
@@ -161,12 +164,20 @@ def _check_offline_keys_present(agent: Agent, proposal: Proposal | None) -> None
     """
     state = agent.state
     name = agent.settings.name
-    root, policy = (proposal.root or state.root, proposal.policy) if proposal else (state.root, state.policy)
-    added: list[tuple[Key, ...]] = [
-        (key,) for owner, key in new_offline_keys(root, policy, state) if owner == name
-    ]
-    for keys in filter(None, added or [offline_keys_of(state.root, state.policy).get(name, ())]):
-        if not _own_sources(agent, keys):
+    root = state.root
+    policy = state.policy
+    if proposal:
+        root = proposal.root or root
+        policy = proposal.policy
+
+    # The user needs one key from each group.
+    added = new_offline_keys(root, policy, state)
+    groups: list[tuple[Key, ...]] = [(key,) for owner, key in added if owner == name]
+    if not groups:
+        groups = [offline_keys_of(state.root, state.policy).get(name, ())]
+
+    for keys in groups:
+        if keys and not _own_sources(agent, keys):
             raise UserFacingError(
                 "key.offline",
                 f"Nothing was signed, because this agent cannot read the offline key {fingerprint(keys[0])}",
@@ -185,28 +196,28 @@ def show_and_sign(
     """
     agent.check_may_sign(proposal.policy)
     since = options.since
-    copies = options.shipped_copies
     state = context.state
     screen = open_screen(as_json=as_json)
-    revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
-    is_assumed = bool(revoked and revoked - context.offline) and not (
-        since or sponsors_of(proposal, state) or is_retirement(proposal, context)
-    )
-    theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since
-    review = review_change(proposal, context, since=theft, at=now())
-    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
-    own = {*filter(None, map(find_key, sources))}
-    if _has_already_signed(agent, proposal, review, own, state):
-        return report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
-    question = f"Sign this change to {state.root.organization}'s policy?"
-    if review.signed_by:
-        verb = "have" if review.signed_by[1:] else "has"
-        question += f" {all_of(review.signed_by)} {verb} already signed it."
 
+    # 1. Review the proposal, and find the keys with which the user can sign it.
+    revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
+    assumed_theft = None
+    if since is None and _needs_theft_time(proposal, context, revoked):
+        assumed_theft = assumed_theft_time(revoked, context, at=now())
+    review = review_change(proposal, context, since=since or assumed_theft, at=now())
+
+    new_root = proposal.root or state.root
+    sources = _own_sources(agent, (*state.root.keys, *new_root.keys))
+    keys = set(find_keys(sources))
+    if _has_already_signed(agent, proposal, review, keys, state):
+        return report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
+
+    # 2. Display it.
     # An attacker could propose a harmless change only to interrupt urgent work, so these warnings come first.
     effects = read_effects(agent, proposal, context)
     draw_serious_effects(screen, effects)
-    screen.say(Severity.WAITING, question)
+    screen.say(Severity.WAITING, _question_text(review, state))
+
     renewal = f"Renew the policy, although it already lasts until {expiry_text(proposal.policy.expires)}."
     enrollments = open_enrollments(agent.transport.get_pending(), state)
     unconfirmed = find_unconfirmed_keys(
@@ -214,17 +225,62 @@ def show_and_sign(
     )
     draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
     draw_routine_effects(screen, effects)
-    draw_shipped_changes(agent, screen, proposal.policy, copies)
-    draw_marked(screen, Severity.WARNING, notice_texts(warn_of_classical_signatures(proposal, context, own)))
+    draw_shipped_changes(agent, screen, proposal.policy, options.shipped_copies)
+    draw_marked(screen, Severity.WARNING, notice_texts(warn_of_classical_signatures(proposal, context, keys)))
     draw_competing(agent, screen, find_competing(agent, agent.transport.get_pending(), proposal))
-    if theft and is_assumed:
-        text = f"The assumed time of the theft is {time_text(theft)}. To correct it, add --since TIME."
+    if assumed_theft:
+        theft_time = time_text(assumed_theft)
+        text = f"The assumed time of the theft is {theft_time}. To correct it, add --since TIME."
         screen.say(Severity.UNKNOWN, text, indent=GAP)
+
+    # 3. Refuse before any prompt if the user cannot sign.
     _check_offline_keys_present(agent, proposal)
     if not sources:
         reason = "You cannot sign this proposal, because this agent has no administrator's key"
         raise UserFacingError("proposal.not_allowed", reason, "Ask the policy administrators to sign it.")
-    if options.is_unattended and (owners := owners_of_unseen_blocks(proposal.policy, context)):
+    if options.is_unattended:
+        _check_no_unseen_blocks(agent, proposal, context)
+    if agent.replica.is_closed and proposal.policy.log.origin == state.policy.log.origin:
+        raise closed_log_error(agent.home)
+    if options.is_unattended:
+        _check_no_losses_to_review(agent, proposal, review)
+
+    # 4. Ask for confirmation.
+    confirm_new_keys(agent, screen, proposal, state, enrollments, options)
+    # A stolen key must be revocable at once, and by a script, even if that leaves no administrator to spare.
+    is_urgent = options.is_unattended and not revoked.isdisjoint(listed_keys(state.policy, state.root))
+    if review.leaves_no_spare and not is_urgent:
+        confirm_no_spare(yes=options.is_unattended)
+    else:
+        confirm(yes=options.is_unattended)
+
+    # 5. Sign and send the proposal that was displayed.
+    agent.check_may_sign(proposal.policy)  # Another process may have found a split view during the prompt.
+    proposal = _sign_and_send(agent, proposal, sources, state)
+    shipped = shipped_of(proposal.policy)
+    if shipped in options.shipped_copies and not agent.is_air_gapped:
+        upload_shipped(agent, shipped, options.shipped_copies[shipped])
+    return report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
+
+
+def _needs_theft_time(proposal: Proposal, context: PolicyContext, revoked: Set[str]) -> bool:
+    """Return whether a proposal is a draft that revokes everyday keys."""
+    if not revoked or revoked <= context.offline:
+        return False
+    return not sponsors_of(proposal, context.state) and not is_retirement(proposal, context)
+
+
+def _question_text(review: ProposalReview, state: LogState) -> str:
+    question = f"Sign this change to {state.root.organization}'s policy?"
+    if review.signed_by:
+        verb = "have" if len(review.signed_by) > 1 else "has"
+        question += f" {all_of(review.signed_by)} {verb} already signed it."
+    return question
+
+
+def _check_no_unseen_blocks(agent: Agent, proposal: Proposal, context: PolicyContext) -> None:
+    """Refuse ``--yes`` for a proposal with blocks that the replica does not have."""
+    if owners := owners_of_unseen_blocks(proposal.policy, context):
         raise UserFacingError(
             "proposal.needs_review",
             f"Nothing was signed, because --yes cannot confirm the blocks of {all_of(sorted(owners))},"
@@ -233,9 +289,11 @@ def show_and_sign(
             cause="unseen_blocks",
             command=agent.home.command(f"policy sign {name_of(proposal)}"),
         )
-    if agent.replica.is_closed and proposal.policy.log.origin == state.policy.log.origin:
-        raise closed_log_error(agent.home)
-    if options.is_unattended and discarded_of(proposal.policy):
+
+
+def _check_no_losses_to_review(agent: Agent, proposal: Proposal, review: ProposalReview) -> None:
+    """Refuse ``--yes`` for a proposal that discards decisions, or invalidates releases of unproven date."""
+    if discarded_of(proposal.policy):
         raise UserFacingError(
             "proposal.needs_review",
             "Nothing was signed, because --yes cannot agree to discard decisions",
@@ -243,7 +301,8 @@ def show_and_sign(
             cause="discarded",
             command=agent.home.command(f"policy sign {name_of(proposal)}"),
         )
-    if options.is_unattended and review.unproven:
+
+    if review.unproven:
         raise UserFacingError(
             "proposal.needs_review",
             "Nothing was signed, because --yes cannot invalidate releases merely because there is no"
@@ -252,38 +311,36 @@ def show_and_sign(
             " these releases anyway, run this command again in a terminal without --yes.",
             cause="unproven",
         )
-    confirm_new_keys(agent, screen, proposal, state, enrollments, options)
-    # A stolen key must be revocable at once, and by a script, even if that leaves no administrator to spare.
-    is_urgent = options.is_unattended and not revoked.isdisjoint(listed_keys(state.policy, state.root))
-    if review.leaves_no_spare and not is_urgent:
-        confirm_no_spare(yes=options.is_unattended)
-    else:
-        confirm(yes=options.is_unattended)
-    agent.check_may_sign(proposal.policy)  # Another process may have found a split view during the prompt.
+
+
+def _sign_and_send(agent: Agent, proposal: Proposal, sources: Sequence[str], state: LogState) -> Proposal:
+    """Sign a confirmed proposal with the key at each source, send it, and return it with the signatures."""
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
-        proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
+        key = unlock_key(source, passphrase_file)
+        proposal = sign_proposal(proposal, key, state)
+
     stop = OwnStop(kind=StopKind.POLICY, completes_policy=not awaited_signers(proposal, state))
     remember_stop(agent.home, proposal.policy.digest, stop)
     agent.transport.put_proposal(proposal)
-    if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
-        upload_shipped(agent, shipped, copies[shipped])
-    return report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
+    return proposal
 
 
 def _has_already_signed(
-    agent: Agent, proposal: Proposal, review: ProposalReview, own: Set[Key], state: LogState
+    agent: Agent, proposal: Proposal, review: ProposalReview, keys: Set[Key], state: LogState
 ) -> bool:
     """Return whether the user has signed all that they can. Raise an error if their keys would not count."""
-    if any(can_add_signature(proposal, key.id, state) for key in own):
+    if any(can_add_signature(proposal, key.id, state) for key in keys):
         return False
+
     signed = {signature.keyid for signature in (*proposal.root_signatures, *proposal.policy_signatures)}
-    if agent.settings.name in review.signed_by or any(key.id in signed for key in own):
+    if agent.settings.name in review.signed_by or any(key.id in signed for key in keys):
         return True
-    if any(key.id in state.blocked for key in own):
+
+    if any(key.id in state.blocked for key in keys):
         reason = "Nothing was signed, because your key is blocked and does not count for this change"
         raise UserFacingError("key.blocked", reason, "Ask the other administrators to sign the change.")
-    if own:
+    if keys:
         reason = "Nothing was signed, because another of your keys has already signed this proposal"
         raise UserFacingError("proposal.not_allowed", reason, "Ask the other administrators to sign it.")
     return False
@@ -300,7 +357,7 @@ def find_competing(
 def draw_competing(agent: Agent, screen: Screen, competing: Sequence[Proposal]) -> None:
     """Warn about the other open proposals, if there are any."""
     if competing:
-        others = "Other proposals are" if competing[1:] else "Another proposal is"
+        others = "Other proposals are" if len(competing) > 1 else "Another proposal is"
         text = f"{others} already open. Adopting one proposal invalidates all others."
         screen.say(Severity.WARNING, text, indent=GAP)
         draw_summaries(agent, screen, competing)
@@ -329,16 +386,20 @@ def report_proposal(
     This fails if the proposal is fully signed but not active.
     """
     awaited = awaited_signers(proposal, state)
-    is_adopted = not agent.is_air_gapped and proposal.policy.digest in agent.sync_if_possible().policy.lineage
-    is_claimed = not (is_adopted or awaited or agent.is_air_gapped)
+    is_adopted = is_claimed = False
+    if not agent.is_air_gapped:
+        latest = agent.sync_if_possible()
+        is_adopted = proposal.policy.digest in latest.policy.lineage
+        is_claimed = not is_adopted and not awaited
     if is_claimed:
         _check_removed_by(proposal, agent)
+
     screen = open_screen(as_json=as_json)
     if is_adopted and not as_json:
         screen.say(Severity.PROVED, "The new policy is now active.")
-    report = await_stops(
-        agent, [load_policy(agent.history, proposal.policy.digest).stored] if is_adopted else []
-    )
+    stops = [load_policy(agent.history, proposal.policy.digest).stored] if is_adopted else []
+    report = await_stops(agent, stops)
+
     if as_json:
         awaited = () if is_adopted else awaited
         adopted = is_adopted or is_claimed
@@ -357,25 +418,32 @@ def report_proposal(
     elif agent.is_air_gapped:
         screen.say(Severity.WAITING, f"You signed the proposal. {TRANSFER_HINT}")
     else:
-        missing = missing_signatures(proposal, state)
-        screen.say(Severity.WAITING, f"You signed the proposal. It is waiting for {awaited_text(missing)}.")
-        if any(agent.settings.name in group.names for group in missing):
-            screen.add(
-                "Your old key and your new key must both sign, and this computer has only one of them."
-            )
-        if proposal.policy.log.key != state.policy.log.key:  # Only a recovery replaces the log key.
-            screen.command("If the operator has sent them an invitation, they run:", "quorumseal join -")
-        screen.command(
-            "Ask them to run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}"
-        )
+        _draw_waiting(agent, screen, proposal, state, since)
     return report.exit_code
+
+
+def _draw_waiting(
+    agent: Agent, screen: Screen, proposal: Proposal, state: LogState, since: datetime | None
+) -> None:
+    """Say who still has to sign a proposal, and how."""
+    missing = missing_signatures(proposal, state)
+    screen.say(Severity.WAITING, f"You signed the proposal. It is waiting for {awaited_text(missing)}.")
+    if any(agent.settings.name in group.names for group in missing):
+        screen.add("Your old key and your new key must both sign, and this computer has only one of them.")
+
+    if proposal.policy.log.key != state.policy.log.key:  # Only a recovery replaces the log key.
+        screen.command("If the operator has sent them an invitation, they run:", "quorumseal join -")
+    screen.command("Ask them to run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}")
 
 
 def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
     """Fail for a fully signed policy that the replica lacks, unless that policy ended this agent's access."""
     is_locked_out = agent.sync_error is not None and agent.sync_error.code == "caller.unknown"
-    if is_locked_out and own_keys(agent)[-1] not in keyring_of(proposal.policy).agents.values():
-        return
+    if is_locked_out:
+        agent_key = own_keys(agent)[-1]
+        if agent_key not in keyring_of(proposal.policy).agents.values():
+            return
+
     raise UserFacingError(
         "proposal.not_adopted",
         "The policy is fully signed, but this computer's copy of the log does not show that it is active",
@@ -388,13 +456,16 @@ def _draw_adopted(agent: Agent, screen: Screen, proposal: Proposal, review: Prop
     status_url = status_url_of(agent.state.policy)
     only_adds = all(change.kind in _ADDITIONS and change.weakens for change in review.differences)
     # A renewal has no differences, but users need its status file before the old policy expires.
-    if not (review.differences and only_adds):
+    is_renewal = not review.differences
+    if is_renewal or not only_adds:
         status_file = try_save_status_file(agent)
         viewer = Viewer(options=agent.home.option, status_file=status_file, status_url=status_url)
         screen.command(*status_command(viewer))
+
     if proposal.root is not None:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", trust_update_command("trust.json", status_url))
+
     if any(effect.kind == "acceptance_needed" for effect in review.consequences):
         screen.command("Ask the operator of each key share holder to run:", "quorumseal release-key accept")
 
@@ -405,16 +476,19 @@ def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
     A user who is rotating their key has two: the old key signs the new root of trust, and the new key signs
     the new policy.
     """
-    sources = filter(None, (agent.settings.key, agent.settings.next_key, *agent.settings.offline_keys))
-    found = [source for source in sources if find_key(source) in listed]
-    if not found and not agent.settings.offline_keys:
+    configured = (agent.settings.key, agent.settings.next_key, *agent.settings.offline_keys)
+    sources = [source for source in configured if source and find_key(source) in listed]
+    if not sources and not agent.settings.offline_keys:
         agent.find_listed_key(agent.state)  # If the user's key is unusable, this raises the specific error.
-    return found
+    return sources
 
 
 def _since_option(since: datetime | None) -> str:
     """Return the ``--since`` option with which other signers' agents can check the revocation's cutoff."""
-    return "" if since is None else f" --since {since.replace(tzinfo=None).isoformat().removesuffix(':00')}"
+    if since is None:
+        return ""
+    timestamp = since.replace(tzinfo=None).isoformat().removesuffix(":00")
+    return f" --since {timestamp}"
 
 
 def _read_reply(text: str) -> Reply:

@@ -39,6 +39,7 @@ def trying_address(agent: Agent, invitation: Invitation | None) -> Iterator[None
     if invitation is None or agent.is_air_gapped:
         yield
         return
+
     from quorumseal.rpc.grpc_client import fetch_certificate
 
     with TemporaryDirectory() as directory:
@@ -58,6 +59,7 @@ def check_serves_own_log(agent: Agent) -> None:
             error = explain(unexplained, agent.home.option)
             error.lead = "Your agent's settings were not changed"
             raise error from None
+
     raise other_home_error(
         agent.home,
         f"The coordinator at {agent.settings.coordinator} does not know your agent. The invitation is for "
@@ -72,6 +74,7 @@ def save_settings(agent: Agent, screen: Screen) -> None:
     saved = home.read_settings()
     if tried.certificate != saved.certificate:
         tried = replace(tried, certificate=save_certificate(home.directory, tried.read_certificate()))
+
     home.write_settings(tried)
     agent.settings = tried
     if tried.coordinator != saved.coordinator:
@@ -102,7 +105,10 @@ def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
     new = find_key(settings.next_key) if settings.next_key else None
     if new is not None and new not in keyring_of(agent.state.policy).keys_of(settings.name):
         return new, Key.of(agent.agent_key.public)
-    return None if settings.key is None or is_listed(agent) else own_keys(agent)
+
+    if settings.key is None or is_listed(agent):
+        return None
+    return own_keys(agent)
 
 
 def replace_lost_key(
@@ -113,14 +119,18 @@ def replace_lost_key(
 
     settings = agent.settings
     file = agent.home.directory / f"signing-{invitation.key.public.id[-8:]}.key"
+
     # This finds an expired invitation before the prompts. An interrupted run may have used it already.
     if not (agent.is_air_gapped or os.path.lexists(file)):
         fetch_needs_signing_key(invitation, settings.read_certificate())
+
     screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
     with undoing_refused_enrollment(agent.home, invitation, f"{file.name} *.second.key"):
         choice = replace(choice, passphrase_file=settings.passphrase_file)
         chosen = choose_key(choice, file, screen, yes=yes)
-        enroll(agent, invitation, chosen.made or unlock_key(chosen.source, settings.passphrase_file))
+        new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
+        enroll(agent, invitation, new_key)
+
     listed = keyring_of(agent.state.policy).keys_of(settings.name)
     has_taken_over = settings.next_key is not None and find_key(settings.next_key) in listed
     current = settings.next_key if has_taken_over else settings.key

@@ -27,6 +27,7 @@ from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_confirmation import Reply
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
+from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -80,30 +81,37 @@ def run(options: Options) -> int:
         if current.id in state.blocked:
             reason = "Your key is blocked, so it cannot vouch for a new key"
             raise UserFacingError("key.blocked", reason, "Get a new invitation, and join with a new --home.")
+
         chosen = _choose_key(agent, current, options, screen)
-        source = chosen.source
         new = Key.of(read_public_key(chosen.source))
-        own = keyring_of(state.policy).signing[agent.settings.name]
-        gains_second_key = new.is_hybrid and replace(new, mldsa44=None) in own
-        taken = {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}
-        if new.id in taken and not gains_second_key:
-            reason = "The policy already lists that key, or has revoked it"
-            raise UserFacingError("key.taken", reason, "Specify a different key with --key.")
+        _check_not_taken(new, agent.settings.name, state)
         agent_file = Path(add_second_key(str(agent.settings.agent_key), agent.home.directory))
         agent_key = fingerprint(Key.of(read_public_key(str(agent_file))))
+
         screen.say(Severity.WAITING, "Add a spare key?" if options.spare else "Replace your signing key?")
         screen.facts(
             [("Current key", fingerprint(current)), ("New key", fingerprint(new)), ("Agent key", agent_key)]
         )
         confirm(yes=options.yes)
         _enroll(agent, chosen, current, agent_file, is_spare=options.spare)
+
         reply = reply_of(agent.settings.name, (new, Key.of(read_public_key(str(agent_file)))), state)
         if options.json:
             keys = {"key": fingerprint(new), "agent_key": agent_key}
-            print_json({"done": True, **keys, "source": source, "reply": str(reply)})
+            print_json({"done": True, **keys, "source": chosen.source, "reply": str(reply)})
         else:
-            _draw_enrolled(agent, screen, source, reply, is_spare=options.spare)
+            _draw_enrolled(agent, screen, chosen.source, reply, is_spare=options.spare)
     return ExitCode.DONE
+
+
+def _check_not_taken(new: Key, name: str, state: LogState) -> None:
+    """Fail if the policy lists or revokes the key, unless it is the signer's own and gains a second key."""
+    signing_keys = keyring_of(state.policy).signing[name]
+    gains_second_key = new.is_hybrid and replace(new, mldsa44=None) in signing_keys
+    taken = {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}
+    if new.id in taken and not gains_second_key:
+        reason = "The policy already lists that key, or has revoked it"
+        raise UserFacingError("key.taken", reason, "Specify a different key with --key.")
 
 
 def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) -> ChosenKey:
@@ -112,36 +120,48 @@ def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) ->
     The file is named after the key that it replaces or, for a spare, the current policy. Running the command
     again then reuses the same file, while a later rotation creates a different file.
     """
-    follows = (agent.state.policy.digest if options.spare else current.id).partition(":")[2][:8]
+    if options.spare:
+        kind = "spare"
+        digest = agent.state.policy.digest
+    else:
+        kind = "signing"
+        digest = current.id
+    short_digest = digest.partition(":")[2][:8]
+    file = agent.home.directory / f"{kind}-{short_digest}.key"
+
     choice = KeyOptions(
         source=resolve_source(options.key, Path.cwd()) if options.key else options.key,
         is_classical=options.classical,
         passphrase_file=agent.settings.passphrase_file,
         no_passphrase=options.no_passphrase,
     )
-    file = agent.home.directory / f"{'spare' if options.spare else 'signing'}-{follows}.key"
     return choose_key(choice, file, screen, yes=options.yes)
 
 
 def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, is_spare: bool) -> None:
     settings = replace(agent.settings, agent_key=agent_file)
-    source = chosen.source
-    keys = [chosen.made or unlock_key(source, settings.passphrase_file), open_unencrypted_key(agent_file)]
+    new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
+    agent_key = open_unencrypted_key(agent_file)
     enrollment = Enrollment(
         organization=settings.organization,
         name=settings.name,
-        key=Key.of(keys[0].public),
-        agent_key=Key.of(keys[1].public),
+        key=Key.of(new_key.public),
+        agent_key=Key.of(agent_key.public),
         voucher=current,
         is_spare=is_spare,
     )
+
     # If the current key only gains a second key, the hybrid signature includes the current key's signature.
-    vouchers = [] if current.id == keys[0].public.id else [agent.open_signing_key()]
+    gains_second_key = current.id == new_key.public.id
+    vouchers = [] if gains_second_key else [agent.open_signing_key()]
+
     # Save the new keys' locations first, because the enrollment may succeed even if the response is lost.
-    if not (is_spare and vouchers):
-        settings = replace(settings, key=agent.find_key_source(), next_key=source)
+    if gains_second_key or not is_spare:
+        settings = replace(settings, key=agent.find_key_source(), next_key=chosen.source)
     agent.home.write_settings(settings)
-    agent.transport.enroll(sign_enrollment(enrollment, [*vouchers, *keys]))
+
+    envelope = sign_enrollment(enrollment, [*vouchers, new_key, agent_key])
+    agent.transport.enroll(envelope)
 
 
 def _draw_enrolled(agent: Agent, screen: Screen, source: str, reply: Reply, *, is_spare: bool) -> None:
@@ -149,6 +169,7 @@ def _draw_enrolled(agent: Agent, screen: Screen, source: str, reply: Reply, *, i
     screen.say(Severity.WAITING, f"The new key is enrolled. It must be approved by {root_text(state.root)}.")
     screen.add("The administrators may call you to compare the fingerprints that their screens show.")
     screen.command("If their agents ask for a line from you, send them this one:", str(reply))
+
     if is_spare:
         screen.add(f"Store the spare key separately from this computer: {shell_quote(source)}")
     if agent.is_air_gapped:

@@ -53,6 +53,7 @@ def draw_code(screen: Screen, heading: str, code: str) -> None:
     groups = code.split()
     first = " ".join(groups[:-_GROUPS_IN_LINE])
     second = " ".join(groups[-_GROUPS_IN_LINE:])
+
     screen.line()
     screen.line(heading)
     screen.add(first, indent=GAP)
@@ -67,9 +68,11 @@ def code_as_argument(code: str) -> str:
 def draw_review(screen: Screen, review: ProposalReview, *, if_unchanged: str) -> None:
     """Draw the changes in a proposal, followed by its consequences, warnings, and open questions."""
     for change in review.differences:
-        screen.say(Severity.WARNING if change.weakens else Severity.FACT, change_text(change), indent=GAP)
+        severity = Severity.WARNING if change.weakens else Severity.FACT
+        screen.say(severity, change_text(change), indent=GAP)
     if not review.differences:
         screen.say(Severity.FACT, if_unchanged, indent=GAP)
+
     if review.consequences or review.warnings or review.unknowns:
         screen.line()
     draw_marked(screen, Severity.FACT, notice_texts(review.consequences))
@@ -87,5 +90,6 @@ def confirm_no_spare(*, yes: bool) -> None:
             "accept the risk instead, run this command again in a terminal without --yes.",
             cause="no_spare",
         )
+
     if not is_confirmed("sign", word="no spare"):
         raise declined()

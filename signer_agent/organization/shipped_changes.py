@@ -8,10 +8,10 @@ can therefore sign a changed list without having its content, and other lines ne
 
 import json
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence, Set
 from contextlib import suppress
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Final, NamedTuple
 
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
 from quorumseal.kernel.policy import Policy
@@ -47,15 +47,33 @@ _OLD_UNAVAILABLE: Final = (
 )
 
 
+class _Change(NamedTuple):
+    """An item whose label differs between two lists."""
+
+    severity: Severity
+    verb: str
+    location: str
+    name: str
+    fingerprint: str
+
+    @property
+    def text(self) -> str:
+        return f"{self.verb}: {json.dumps(self.name)} at {json.dumps(self.location)}, {self.fingerprint}"
+
+
 def shipped_of(policy: Policy) -> str:
     """Return the digest of a policy's list, or "" if it has no list or its settings are unreadable."""
-    return (found.shipped or "") if isinstance(found := settings_of(policy), PolicySettings) else ""
+    settings = settings_of(policy)
+    if not isinstance(settings, PolicySettings):
+        return ""
+    return settings.shipped or ""
 
 
 def digest_of_list(path: str) -> str:
     """Return the digest of a local list, or raise an error if the file is not a valid list."""
     try:
-        read_shipped(data := read_bytes(path, MAX_SHIPPED_BYTES))
+        data = read_bytes(path, MAX_SHIPPED_BYTES)
+        read_shipped(data)
     except FormatError as error:
         reason = f"{shell_quote(path)} is not a valid list, because {error.facts['detail']}"
         raise UserFacingError("usage.arguments", reason, 'Correct it, or use "monitor --accept".') from None
@@ -78,6 +96,7 @@ def upload_again(agent: Agent, copies: Mapping[str, str], *, as_json: bool) -> b
     for digest in map(shipped_of, [agent.state.policy, *proposed]):
         if digest in copies:
             upload_shipped(agent, digest, copies[digest])
+
             screen = open_screen(as_json=as_json)
             screen.say(Severity.FACT, "The list was uploaded. The policy or a proposal already names it.")
             screen.command("To see the policy and the proposals:", agent.home.command("policy show"))
@@ -92,49 +111,75 @@ def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: M
 
     ``copies`` maps digests to local files, which are used instead of downloads.
     """
-    if (was := shipped_of(agent.state.policy)) == (now := shipped_of(policy)):
+    old_digest = shipped_of(agent.state.policy)
+    new_digest = shipped_of(policy)
+    if old_digest == new_digest:
         return
-    if (new := _load(agent, now, copies)) is None:
+
+    new = _load(agent, new_digest, copies)
+    if new is None:
         reason = "Nothing was signed, because the proposed shipped.txt is unavailable or invalid"
         next_step = "Get the file from the person who proposed it, and add --shipped FILE."
         raise UserFacingError("proposal.unsafe", reason, next_step)
+
     screen.line()
-    if (old := _load(agent, was, copies)) is None:
+    old = _load(agent, old_digest, copies)
+    if old is None:
         screen.say(Severity.WARNING, _OLD_UNAVAILABLE, indent=GAP)
-    old = old or {}
-    file = agent.home.directory / "shipped-changes.txt"
-    changed = sorted(key for key in {*old, *new} if old.get(key) != new.get(key))
-    changes = [(*_CHANGES[old.get(key), new.get(key)], key) for key in changed]
+    changes = _compare(old or {}, new)
     screen.say(Severity.FACT, f"This changes {count_text(len(changes), 'line')} of shipped.txt.", indent=GAP)
+
     locations = {target.location for target in require_settings(policy).targets or ()}
-    complete = list[str]()
+    all_lines: list[str] = []
     is_summarized = False
     for severity in Severity.FACT, Severity.WARNING:  # The warnings come last, next to the prompt.
-        group = [(verb, key) for level, verb, key in changes if level is severity]
-        lines = [f"{verb}: {json.dumps(key[1])} at {json.dumps(key[0])}, {key[2]}" for verb, key in group]
-        complete = [*lines, *complete]
+        group = [change for change in changes if change.severity is severity]
+        lines = [change.text for change in group]
+        all_lines = lines + all_lines  # In the file, the warnings come first.
         if sum(map(len, lines)) > _MAX_SHOWN_CHARS:
-            # Locations without a target are counted together, because an attacker can invent any number.
-            counts = Counter(
-                (verb, key[0] if key[0] in locations else "other locations") for verb, key in group
-            )
-            lines = [f"{verb}: {count_text(count, 'item')} at {at}" for (verb, at), count in counts.items()]
+            lines = _summarize(group, locations)
             is_summarized = True
         draw_marked(screen, severity, lines)
+
     if is_summarized:
-        replace_file(str(file), "".join(f"{line}\n" for line in complete).encode())
-        screen.command("Read every changed line before you sign:", f"less {shell_quote(str(file))}")
+        file = str(agent.home.directory / "shipped-changes.txt")
+        replace_file(file, "".join(f"{line}\n" for line in all_lines).encode())
+        screen.command("Read every changed line before you sign:", f"less {shell_quote(file)}")
+
+
+def _compare(old: ShippedList, new: ShippedList) -> list[_Change]:
+    changed_items = [item for item in {*old, *new} if old.get(item) != new.get(item)]
+    changes = []
+    for item in sorted(changed_items):
+        severity, verb = _CHANGES[old.get(item), new.get(item)]
+        changes.append(_Change(severity, verb, *item))
+    return changes
+
+
+def _summarize(changes: Sequence[_Change], target_locations: Set[str | None]) -> list[str]:
+    """Return a line that counts the items for each kind of change and each location."""
+    counts: Counter[tuple[str, str]] = Counter()
+    for change in changes:
+        # Locations without a target are counted together, because an attacker can invent any number.
+        location = change.location if change.location in target_locations else "other locations"
+        counts[change.verb, location] += 1
+    return [f"{verb}: {count_text(count, 'item')} at {at}" for (verb, at), count in counts.items()]
 
 
 def _load(agent: Agent, digest: str, copies: Mapping[str, str]) -> ShippedList | None:
     """Return the list with this digest, or None if no valid copy is available."""
     if not digest:
         return {}
+
     with suppress(QuorumsealError), TemporaryDirectory() as directory:
-        path = copies.get(digest, f"{directory}/list")
-        if digest not in copies:
+        if digest in copies:
+            path = copies[digest]
+        else:
+            path = f"{directory}/list"
             sha256 = bytes.fromhex(digest.removeprefix("sha256:"))
             download_artifact(agent.transport, sha256, path, room=MAX_SHIPPED_BYTES)
-        if digest_of(data := read_bytes(path, MAX_SHIPPED_BYTES)) == digest:
+
+        data = read_bytes(path, MAX_SHIPPED_BYTES)
+        if digest_of(data) == digest:
             return read_shipped(data)
     return None

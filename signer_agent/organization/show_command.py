@@ -27,7 +27,7 @@ from quorumseal.rules.state_machine import MAX_STATUS_AGE
 from quorumseal.statements.notes import require_readable
 from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.system.files import replace_file
-from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.trust_context import saved_status_path
@@ -77,6 +77,7 @@ def run(options: Options) -> int:
         if options.trust is not None:
             _issue_trust(agent, options.trust, as_json=options.json)
             return ExitCode.DONE
+
         state = agent.sync_if_possible()
         if options.json:
             print_json(_to_json(agent, state))
@@ -110,16 +111,18 @@ def _issue_trust(agent: Agent, path: str, *, as_json: bool) -> None:
 def _write_trust(agent: Agent, trust: TrustFile, path: str, *, as_json: bool) -> None:
     published, status = fetch_published(agent, None)
     require(trust.oldest_policy in status.policy.lineage, "coordinator.response")
+
     files = {saved_status_path(path): published.status, path: trust_text(trust).encode()}
     for file, content in files.items():
         replace_file(file, content)
+
     if as_json:
         print_json({"done": True, "files": sorted(files)})
         return
+
+    names = all_of(shell_quote(file) for file in sorted(files))
     advice = "Give both files to your users through a channel that is separate from your downloads."
-    open_screen(as_json=False).say(
-        Severity.PROVED, f"Wrote {all_of(map(shell_quote, sorted(files)))}. {advice}"
-    )
+    open_screen(as_json=False).say(Severity.PROVED, f"Wrote {names}. {advice}")
 
 
 def _current_trust(agent: Agent) -> TrustFile:
@@ -136,6 +139,7 @@ def _current_trust(agent: Agent) -> TrustFile:
             "Ask a member whose computer can reach the coordinator to run:",
             command="quorumseal policy show --trust trust.json",
         )
+
     state = agent.sync()
     # An honest coordinator logs a status entry every day. Without this check, a malicious coordinator could
     # hide a new root of trust indefinitely by serving an old log.
@@ -147,6 +151,7 @@ def _current_trust(agent: Agent) -> TrustFile:
             " code with a colleague. To display the code, run:",
             command=agent.home.command("policy show"),
         )
+
     # Unreadable settings are an error, because the trust file could otherwise lose its status_url unnoticed.
     status_url = require_readable(state.settings).status_url or agent.require_trust().status_url
     trust = replace(agent.require_trust(), status_url=status_url, post_quantum_required=None)
@@ -157,6 +162,7 @@ def _draw(agent: Agent, state: LogState, options: Options) -> None:
     screen = open_screen(as_json=False)
     policy = state.policy
     at = now()
+
     subject = f"The policy of {state.root.organization}"
     expiry = expiry_text(policy.expires)
     if at < policy.expires:
@@ -164,22 +170,33 @@ def _draw(agent: Agent, state: LogState, options: Options) -> None:
     else:
         screen.say(Severity.CRITICAL, f"{subject} expired on {expiry}.")
     draw_policy(screen, state.root, policy, at=at)
+
     heading = "Verification code of the policy and the log, for new signers to compare:"
-    draw_code(screen, heading, code := format_log_verification_code(state))
+    code = format_log_verification_code(state)
+    draw_code(screen, heading, code)
     screen.command('To paste it into a "join" command:', f"--code {code_as_argument(code)}")
+
     if size := find_size_warning(state):
         screen.say(Severity.WARNING, f"{size.reason}.")
         screen.command(size.next_step, size.command + agent.home.option)
+    _draw_pending(agent, screen, state, options)
+
+
+def _draw_pending(agent: Agent, screen: Screen, state: LogState, options: Options) -> None:
+    """Draw the enrollments, blocks, and proposals that are waiting for the administrators."""
     pending = agent.pending_if_possible()
-    keyring = keyring_of(policy)
-    for name in sorted({enrolled.name for enrolled in open_enrollments(pending, state) if enrolled.key}):
+    keyring = keyring_of(state.policy)
+    enrolled = {enrollment.name for enrollment in open_enrollments(pending, state) if enrollment.key}
+    for name in sorted(enrolled):
         keys = "another key" if name in keyring.signing else "keys"
         screen.say(Severity.CLAIM, f"Someone has enrolled {keys} under the name {name}.")
+
     if blocked := _blocked_names(state):
         screen.say(Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, but users still trust them.")
         screen.command("To revoke them:", agent.home.command("policy sign"))
         unblock = " ".join(f"--unblock {name}" for name in blocked)
         screen.command("To unblock the keys if they are safe:", agent.home.command(f"policy edit {unblock}"))
+
     transfers = f" --from {shell_quote(options.source)} --out signed.transfer" if options.source else ""
     for proposal in open_proposals(pending, agent):
         waiting_for = awaited_text(missing_signatures(proposal, state)) or "the coordinator to adopt it"
@@ -189,14 +206,16 @@ def _draw(agent: Agent, state: LogState, options: Options) -> None:
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
     proposed = open_proposals(agent.pending_if_possible(), agent)
+    toml = None
+    if isinstance(state.settings, PolicySettings):
+        toml = write_policy_config(policy_config_of(state.root, state.policy))
+
     return {
         "done": True,
         "code": format_log_verification_code(state),
         "root": state.root.to_json(),
         "policy": state.policy.to_json(),
-        "toml": write_policy_config(policy_config_of(state.root, state.policy))
-        if isinstance(state.settings, PolicySettings)
-        else None,
+        "toml": toml,
         "keys": _list_keys(agent, state),
         "blocked": _blocked_names(state),
         "warnings": notice_texts(find_warnings(state.root, state.policy, at=now())),

@@ -87,36 +87,43 @@ def sign_pending_proposal(
     state = context.state
     _check_nothing_lost(agent, pending)
     proposed = open_proposals(pending, agent)
+
     if named is not None:
         proposal = _find_named(agent, named, proposed)
         _check(proposal, context, options)
-    else:
-        for skipped in proposed:
-            if names := blocked_signers_of(skipped, state):
-                agent.warn(
-                    f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
-                    " To sign it anyway, get its name from the administrator who proposed it."
-                )
-        sound = [proposal for proposal in proposed if can_offer(proposal, context, options)]
-        if sound:
-            proposal = _choose(agent, sound, context)
-            if options.is_unattended:
-                check_may_sign_unnamed(agent, proposal, context)
-        else:
-            enrollments = proposals.open_enrollments(pending, state)
-            proposal = draft_change(
-                policy_config_of(state.root, state.policy), options, enrollments, context, at=now()
+        return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
+
+    _warn_of_skipped(agent, proposed, context)
+    sound = [proposal for proposal in proposed if can_offer(proposal, context, options)]
+    if sound:
+        proposal = _choose(agent, sound, context)
+        if options.is_unattended:
+            check_may_sign_unnamed(agent, proposal, context)
+        return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
+
+    enrollments = proposals.open_enrollments(pending, state)
+    config = policy_config_of(state.root, state.policy)
+    draft = draft_change(config, options, enrollments, context, at=now())
+    if not proposals.changes_in(draft, state):
+        for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
+            _check(skipped, context, options)
+        _report_nothing(agent, as_json=as_json)
+        return ExitCode.DONE
+
+    check_change(draft, context, at=now())
+    proposals.check_may_propose(agent, draft)
+    if options.is_unattended:
+        _check_key_owners_named(agent, draft, options)
+    return proposals.show_and_sign(agent, draft, context, options, as_json=as_json)
+
+
+def _warn_of_skipped(agent: Agent, proposed: list[Proposal], context: PolicyContext) -> None:
+    for proposal in proposed:
+        if names := blocked_signers_of(proposal, context.state):
+            agent.warn(
+                f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
+                " To sign it anyway, get its name from the administrator who proposed it."
             )
-            if not proposals.changes_in(proposal, state):
-                for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
-                    _check(skipped, context, options)
-                _report_nothing(agent, as_json=as_json)
-                return ExitCode.DONE
-            check_change(proposal, context, at=now())
-            proposals.check_may_propose(agent, proposal)
-            if options.is_unattended:
-                _check_key_owners_named(agent, proposal, options)
-    return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
 
 def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyContext) -> None:
@@ -127,6 +134,7 @@ def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyCont
     sponsors = sponsors_of(proposal, context.state)
     if agent.settings.name in sponsors or changes_only_log(proposal, context, at=now()):
         return
+
     raise UserFacingError(
         "proposal.name",
         "Nothing was signed, because --yes requires the name of another administrator's proposal",
@@ -149,11 +157,13 @@ def _check_key_owners_named(agent: Agent, proposal: Proposal, options: PolicyEdi
 def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
     """Explain why a new log that seals another history is not offered, instead of finding nothing to sign."""
     state = agent.state
-    stale = agent.sync_error
-    policies = (found.policy for found in pending.proposals)
+    error = agent.sync_error
+    if error is None or error.code not in ("log.behind", "log.fork", "log.seal"):
+        return
+
+    policies = (proposal.policy for proposal in pending.proposals)
     new_logs = [policy for policy in policies if policy.log.origin != state.policy.log.origin]
-    is_stopped = stale is not None and stale.code in ("log.behind", "log.fork", "log.seal")
-    if is_stopped and new_logs and not any(has_seal(policy, state.seal) for policy in new_logs):
+    if new_logs and not any(has_seal(policy, state.seal) for policy in new_logs):
         raise seal_error(agent.home)
 
 
@@ -175,10 +185,13 @@ def can_offer(proposal: Proposal, context: PolicyContext, options: PolicyEditOpt
         _check(proposal, context, options)
     except QuorumsealError:
         return False
-    policy = proposal.policy
+
     state = context.state
-    is_new_log = policy.log.origin != state.policy.log.origin
-    return not blocked_signers_of(proposal, state) and (is_new_log or not unresolved_blocks(policy, state))
+    if blocked_signers_of(proposal, state):
+        return False
+
+    is_new_log = proposal.policy.log.origin != state.policy.log.origin
+    return is_new_log or not unresolved_blocks(proposal.policy, state)
 
 
 def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Proposal:
@@ -187,35 +200,39 @@ def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Prop
     Raises an error if several proposals are waiting for the user.
     """
     name = agent.settings.name
-    state = context.state
-    waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
-    if len(waiting) > 1:
-        screen = Screen(sys.stderr)
-        screen.say(
-            Severity.WAITING, f"{len(waiting)} proposals are waiting for you, and only one can be adopted."
-        )
-        proposals.draw_summaries(agent, screen, waiting)
-        reason = "Nothing was signed, because several proposals are waiting for you"
-        next_step = "To review one of the proposals, run the command that is shown below it."
-        raise UserFacingError("proposal.name", reason, next_step, cause="several")
-    return (waiting or sound)[-1]
+    waiting = [proposal for proposal in sound if name in awaited_signers(proposal, context.state)]
+    if not waiting:
+        return sound[-1]
+    if len(waiting) == 1:
+        return waiting[0]
+
+    screen = Screen(sys.stderr)
+    text = f"{len(waiting)} proposals are waiting for you, and only one can be adopted."
+    screen.say(Severity.WAITING, text)
+    proposals.draw_summaries(agent, screen, waiting)
+
+    reason = "Nothing was signed, because several proposals are waiting for you"
+    next_step = "To review one of the proposals, run the command that is shown below it."
+    raise UserFacingError("proposal.name", reason, next_step, cause="several")
 
 
 def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
-    found = [proposal for proposal in proposed if proposals.name_of(proposal) == name]
-    if not found:
-        reason = f"There is no open proposal named {shell_quote(name)}"
-        command = agent.home.command("policy show")
-        raise UserFacingError(
-            "proposal.name", reason, "To list the open proposals, run:", cause="unknown", command=command
-        )
-    return found[0]
+    for proposal in proposed:
+        if proposals.name_of(proposal) == name:
+            return proposal
+
+    reason = f"There is no open proposal named {shell_quote(name)}"
+    command = agent.home.command("policy show")
+    raise UserFacingError(
+        "proposal.name", reason, "To list the open proposals, run:", cause="unknown", command=command
+    )
 
 
 def _report_nothing(agent: Agent, *, as_json: bool) -> None:
     if as_json:
         print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
         return
+
     screen = open_screen(as_json=False)
     screen.say(Severity.FACT, "There is no proposal to sign, and no key is waiting to be added or revoked.")
     screen.command("To propose a change:", agent.home.command("policy edit"))
