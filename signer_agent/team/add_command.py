@@ -66,13 +66,18 @@ def run(options: Options) -> int:
     with open_agent(options, waits_seconds=inf if options.is_interactive else 0) as agent:
         check_may_invite(agent)
         config = _add(agent.state, options, {}, has_agent=not options.phone)
-        hosts = {job.host for job in config.settings.jobs or () if name in config.people}
+
+        hosts: set[str] = set()
+        if name in config.people:
+            hosts = {job.host for job in config.settings.jobs or ()}
         numbers = arguments.choose_accounts(config, name, options, asks_for=hosts)
         # A change that cannot work must fail now, and not after the person has joined.
         check_policy_config(set_accounts(config, name, numbers), is_first_policy=False)
+
         enrollments = await_enrollments(agent, options, _command_of(options, numbers), options.email or "")
         if not enrollments:
             return ExitCode.WAITING
+
         has_agent = all(enrollment.agent_key for enrollment in enrollments)
         config = _add(agent.sync_if_possible(), options, numbers, has_agent=has_agent)
         edit_options = replace(options.to_edit_options(), new_keys_for=frozenset({name}))
@@ -88,9 +93,13 @@ def _add(state: LogState, options: Options, numbers: Mapping[str, str], *, has_a
 
 def _command_of(options: Options, numbers: Mapping[str, str]) -> str:
     """Return the arguments that repeat this command, including the answers to its prompts."""
-    accounts = (f"--account {host}={number}" for host, number in numbers.items())
-    words = options.name, ",".join(sorted(options.roles)), "--machine" if options.machine else "", *accounts
-    command = " ".join(["team add", *filter(None, words)])
+    command = f"team add {options.name}"
+    if options.roles:
+        command += " " + ",".join(sorted(options.roles))
+    if options.machine:
+        command += " --machine"
+    for host, number in numbers.items():
+        command += f" --account {host}={number}"
     if options.email:
         command += f" --email {shell_quote(options.email)}"
     return command

@@ -66,21 +66,39 @@ def choose_accounts(
     config: PolicyConfig, name: str, options: AccountOptions, *, asks_for: Set[str] = frozenset()
 ) -> dict[str, str]:
     """Return a person's account IDs by host, from ``--account`` or from prompts for ``asks_for``."""
+    numbers = _accounts_from_options(config, options)
+    if not options.is_interactive:
+        return numbers
+
+    known_hosts = {account.host for account in config.settings.accounts or () if account.name == name}
+    hosts_without_id = asks_for - known_hosts - numbers.keys()
+    for host in sorted(hosts_without_id):
+        if number := _ask_for_account(name, host):
+            numbers[host] = number
+    return numbers
+
+
+def _accounts_from_options(config: PolicyConfig, options: AccountOptions) -> dict[str, str]:
+    """Return the IDs in ``--account`` by host. The host may be omitted if the CI jobs have only one."""
     hosts = {job.host for job in config.settings.jobs or ()}
     only_host = min(hosts) if len(hosts) == 1 else ""
     numbers = {host or only_host: number for host, number in options.account}
+
     if numbers.keys() - hosts:
         reason = "Cannot tell which of the policy's CI jobs the account is for"
         choices = all_of({f"--account {host}=ID" for host in hosts}, "or")
         next_step = f"Use {choices}." if hosts else "The policy has no CI job, so omit --account."
         raise UserFacingError("usage.arguments", reason, next_step)
-    known = {account.host for account in config.settings.accounts or () if account.name == name}
-    for host in sorted(asks_for - known - numbers.keys()) if options.is_interactive else ():
-        prompt = f"To let {name} start the CI job, type their account ID at {host}, or press Enter to skip: "
-        while (answer := ask(prompt)) and not re.fullmatch(_ACCOUNT_ID, answer):
-            Screen(sys.stderr).line("An account ID is a number, such as 583231, and not a user name.")
-        numbers |= {host: answer} if answer else {}
     return numbers
+
+
+def _ask_for_account(name: str, host: str) -> str | None:
+    prompt = f"To let {name} start the CI job, type their account ID at {host}, or press Enter to skip: "
+    while answer := ask(prompt):
+        if re.fullmatch(_ACCOUNT_ID, answer):
+            return answer
+        Screen(sys.stderr).line("An account ID is a number, such as 583231, and not a user name.")
+    return None
 
 
 def _read_account(text: str) -> tuple[str, str]:

@@ -54,14 +54,18 @@ def _read_page(text: str) -> str:
 
 def check_may_invite(agent: Agent) -> None:
     """Fail before any prompt unless the user is an administrator. Inviting does not need an offline key."""
-    if agent.settings.name not in agent.sync_if_possible().root.persons:
+    state = agent.sync_if_possible()
+    if agent.settings.name not in state.root.persons:
         proposals.check_may_propose(agent)
 
 
 def find_enrollments(agent: Agent, pending: PendingPolicyChanges, name: str) -> list[Enrollment]:
     """Return the enrollments of signing keys that someone has made with an invitation for this name."""
-    named = (found for found in proposals.open_enrollments(pending, agent.state) if found.name == name)
-    return [found for found in named if found.key and is_by_invitation(found, agent.state)]
+    return [
+        enrollment
+        for enrollment in proposals.open_enrollments(pending, agent.state)
+        if enrollment.name == name and enrollment.key and is_by_invitation(enrollment, agent.state)
+    ]
 
 
 def await_enrollments(
@@ -79,7 +83,8 @@ def await_enrollments(
     name = options.name
     screen = open_screen(as_json=options.json)
     pending = agent.transport.get_pending()
-    if not options.new_invitation and (enrollments := find_enrollments(agent, pending, name)):
+    enrollments = [] if options.new_invitation else find_enrollments(agent, pending, name)
+    if enrollments:
         if email:
             screen.line(f"{name} has already joined, so only the email address in their invitation applies.")
         return enrollments
@@ -98,12 +103,14 @@ def await_enrollments(
             screen.add("To add or correct the email address, create a new invitation.")
         screen.command("If it was lost, create a new one:", agent.home.command(f"{command} --new-invitation"))
     proposals.draw_competing(agent, screen, proposals.find_competing(agent, pending))
+
     if options.is_interactive:
         label = f"Waiting for {name} to join. You can press Ctrl+C, and continue later with:"
         screen.command(label, agent.home.command(command))
         if enrollments := _poll(agent, name, voucher):
             screen.line()
             return enrollments
+
     screen.command(f"When {name} has joined, run:", agent.home.command(command))
     if options.json:
         print_json({"done": False, "awaited": [name], "invitation": line})
@@ -115,11 +122,12 @@ def _poll(agent: Agent, name: str, voucher: Key | None) -> list[Enrollment]:
     for _ in range(MAX_WAIT_SECONDS // _POLL_SECONDS):
         time.sleep(_POLL_SECONDS)
         pending = agent.transport.get_pending()
-        found = [
-            entry for entry in find_enrollments(agent, pending, name) if voucher in (None, entry.voucher)
-        ]
-        if found or name not in pending.invited:
-            return found
+        enrollments = find_enrollments(agent, pending, name)
+        if voucher is not None:
+            enrollments = [enrollment for enrollment in enrollments if enrollment.voucher == voucher]
+
+        if enrollments or name not in pending.invited:
+            return enrollments
     return []
 
 

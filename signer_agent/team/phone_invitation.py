@@ -41,7 +41,8 @@ def draw_link(screen: Screen, link: str, name: str, *, with_qr_code: bool) -> No
 def _qr_rows(text: str) -> Iterator[str]:
     """Yield the lines of a QR code. Each line of text represents two rows of the code."""
     code = segno.make(text, error="l", boost_error=False, micro=False)
-    rows = [[*row] for row in code.matrix_iter(border=_QUIET_MODULES)]
+    rows = [list(row) for row in code.matrix_iter(border=_QUIET_MODULES)]
     rows.append([0] * len(rows[0]))  # A QR code has an odd number of rows, so pad it to an even number.
+
     for upper, lower in zip(rows[::2], rows[1::2], strict=True):
         yield "".join(" ▄▀█"[2 * above + below] for above, below in zip(upper, lower, strict=True))

@@ -47,19 +47,23 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     leaving = frozenset(options.names)
-    successor = options.successor
     with open_agent(options) as agent:
         config = arguments.read_config_to_change(agent)
         vacancies = find_vacancies(config, leaving)
+
         if agent.settings.name in leaving:
             command = f"quorumseal team remove {' '.join(options.names)}"
-            command += f" --successor {successor}" if successor else ""
+            if options.successor:
+                command += f" --successor {options.successor}"
             next_step = "You can sign the change after a remaining administrator has proposed it with:"
             reason = "You cannot propose your own removal"
             raise UserFacingError("proposal.not_allowed", reason, next_step, command=command)
+
+        successor = options.successor
         if successor is None and options.is_interactive:
             successor = _ask_for_successor(open_screen(as_json=options.json), config, leaving, vacancies)
         config = remove_signers(config, leaving, successor)
+
         if successor is not None:
             numbers = arguments.choose_accounts(config, successor, options, asks_for=vacancies.hosts)
             config = set_accounts(config, successor, numbers)
@@ -67,6 +71,7 @@ def run(options: Options) -> int:
             raise UserFacingError(
                 "usage.arguments", "--account requires a successor", "Add --successor NAME."
             )
+
         revoke = frozenset(options.revoke_key)
         unblock = frozenset(options.unblock)
         edit_options = replace(options.to_edit_options(), revoke=revoke, unblock=unblock)
@@ -78,17 +83,22 @@ def _ask_for_successor(
 ) -> str | None:
     """Say what the departure would leave vacant, if anything, and return the person whom the user chooses."""
     effects = [f"The {role} role would have too few members." for role in sorted(vacancies.roles)]
-    effects += ["No administrator would be left to spare."] if vacancies.has_no_spare_administrator else []
+    if vacancies.has_no_spare_administrator:
+        effects.append("No administrator would be left to spare.")
     effects += [f"No one could start the CI job at {host}." for host in sorted(vacancies.hosts)]
     if not effects:
         return None
+
     screen.say(Severity.WAITING, f"Someone should take over from {all_of(leaving)}.")
     for effect in effects:
         screen.say(Severity.WARNING, effect, indent=GAP)
+
     people = sorted(config.people.keys() - leaving - config.without_keys)
     prompt = "Type the successor's name, or press Enter to continue without one: "
-    while (answer := ask(prompt)) and answer not in people:
+    while answer := ask(prompt):
+        if answer in people:
+            return answer
         screen.line(
             f'Choose {names_text(people, "or")}. To add someone new, first use "quorumseal team add".'
         )
-    return answer or None
+    return None

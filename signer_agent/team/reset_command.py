@@ -47,9 +47,10 @@ def run(options: Options) -> int:
     name = options.name
     with open_agent(options, waits_seconds=inf if options.is_interactive else 0) as agent:
         check_may_invite(agent)
-        pending = (
-            [] if options.new_invitation else find_enrollments(agent, agent.transport.get_pending(), name)
-        )
+        pending = []
+        if not options.new_invitation:
+            pending = find_enrollments(agent, agent.transport.get_pending(), name)
+
         # A passkey has no agent key, and replaces no other key.
         replaces_keys = not options.phone
         if pending:
@@ -60,7 +61,8 @@ def run(options: Options) -> int:
         else:
             check_listed(policy_config_of(agent.state.root, agent.state.policy), {name})
 
-        if name == agent.settings.name and (replaces_keys or not pending):
+        has_enrolled_passkey = bool(pending) and not replaces_keys
+        if name == agent.settings.name and not has_enrolled_passkey:
             command = f"quorumseal team reset {name}"
             if options.phone:
                 command += f" --phone {options.phone}"
@@ -71,6 +73,7 @@ def run(options: Options) -> int:
         enrollments = await_enrollments(agent, options, f"team reset {name}")
         if not enrollments:
             return ExitCode.WAITING
+
         edit_options = replace(options.to_edit_options(), new_keys_for=frozenset({name}))
         config = arguments.read_config_to_change(agent)
         return propose(agent, config, edit_options, enrollments, as_json=options.json)

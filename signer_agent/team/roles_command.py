@@ -35,6 +35,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_agent(options) as agent:
-        config = set_roles(arguments.read_config_to_change(agent), options.name, options.roles)
-        config = set_accounts(config, options.name, arguments.choose_accounts(config, options.name, options))
+        config = arguments.read_config_to_change(agent)
+        config = set_roles(config, options.name, options.roles)
+        numbers = arguments.choose_accounts(config, options.name, options)
+        config = set_accounts(config, options.name, numbers)
         return propose(agent, config, options.to_edit_options(), as_json=options.json)
