@@ -5,7 +5,7 @@ None of the checks prompts for a passphrase.
 """
 
 import shutil
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -58,6 +58,7 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
         # Update the replica before checking the keys, because the log determines which key is in use.
         for check in _examine_files, _examine_coordinator, _examine_key_sources:
             yield from _run_check(check, agent)
+
         if agent.replica.state is not None:
             for check in (
                 _examine_outbox,
@@ -88,6 +89,7 @@ def _examine_files(agent: Agent) -> Iterator[DiagnosticResult]:
     if command := find_directory_fix(str(agent.home.directory), directory):
         message = f"Other users can read or replace the files in {directory}"
         yield failed_check(message, "To restrict access", command)
+
     if agent.replica.database.run("PRAGMA quick_check") != [("ok",)]:
         raise corrupted_replica_error(agent.home)
     yield passed_check("Your copy of the log passed the database integrity check")
@@ -97,14 +99,19 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
     settings = agent.settings
     if settings.passphrase_file is not None:
         read_secret(str(settings.passphrase_file))
-    for source in dict.fromkeys(filter(None, (agent.find_key_source(), settings.next_key))):
+
+    sources = [source for source in (agent.find_key_source(), settings.next_key) if source]
+    for source in dict.fromkeys(sources):
         public = read_public_key(source)
-        (first, _) = split_source(source)
+        first, _ = split_source(source)
         if not public.is_plain or first.startswith(SERVICES):
             open_key(source, bytes)  # This raises an error if the ssh-agent or the KMS cannot use the key.
-        if (first.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
+
+        uses_ssh_agent = first.startswith(SSH_AGENT) or not public.is_plain
+        if uses_ssh_agent and is_forwarded():
             message = "Your ssh-agent may be forwarded, so the root user on this computer could sign as you"
             yield warning(message, "Sign on the computer that has the key.")
+
         second = "" if first == source else f", and so is its second key in {shell_quote(source)}"
         yield passed_check(f"The key {shell_quote(first)} is available{second}")
 
@@ -124,6 +131,7 @@ def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
         else:
             advice = "Your agent resends it with every command. If the problem persists, notify the operator."
             yield warning(message, advice)
+
     if agent.replica.split_view_proofs() and not agent.replica.has_split_view:
         command = agent.home.command("fetch --log log.transfer")
         yield warning("An earlier log had a split view", "To export the proof for your auditor", command)
@@ -134,6 +142,7 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
     blocked = agent.state.blocked
     if settings.key is None:
         return
+
     key = agent.listed_key()
     if key.id in blocked or Key.of(agent.agent_key.public).id in blocked:
         yield failed_check(
@@ -146,6 +155,7 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
         if threshold_keys_of(agent.state.policy):
             line = Reply(settings.name, joint_fingerprint(key, Key.of(agent.agent_key.public)))
             yield passed_check(f"Key share holders see that key and your agent key together as {line}")
+
     if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:
         next_step = 'Ask the policy administrators to run "quorumseal policy sign".'
         yield warning("The policy does not list your next key yet", next_step)
@@ -166,9 +176,13 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     require_readable(agent.state.settings)
     state = agent.state
     at = datetime.now(UTC)
-    yield from (failed_check(*unconfirmed_texts(late)) for late in state.lagging_publishers if late.due <= at)
+
+    for publisher in state.lagging_publishers:
+        if publisher.due <= at:
+            yield failed_check(*unconfirmed_texts(publisher))
     for job in find_jobs_without_account(state.policy):
         yield warning(fill_template(JOB_WITHOUT_ACCOUNT, job.facts), ADD_ACCOUNT_HINT)
+
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
         yield failed_check(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)
@@ -184,7 +198,9 @@ def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:
             f"The signing host of the release key {fingerprint(key)} has not confirmed the active policy",
             'It may still trust removed keys. Ask the operator to run "quorumseal doctor" for the cause.',
         )
-    yield from (warning(wait.reason, wait.next_step, wait.command) for wait in fetch_waits(agent))
+
+    for wait in fetch_waits(agent):
+        yield warning(wait.reason, wait.next_step, wait.command)
 
 
 def _examine_duties(agent: Agent) -> Iterator[DiagnosticResult]:
@@ -217,24 +233,26 @@ def _examine_holder(agent: Agent) -> Iterator[DiagnosticResult]:
 def _examine_publisher(agent: Agent) -> Iterator[DiagnosticResult]:
     assigned = {target.name: target.product for target in own_targets(agent)}
     file = shell_quote(str(agent.home.settings_file))
+
     for name in dict.fromkeys((*assigned, *agent.settings.publish)):
         check_unix("The publisher")
-        if (commands := agent.settings.publish.get(name)) is None:
+        commands = agent.settings.publish.get(name)
+        if commands is None:
             yield failed_check(
                 f"The target {name} has no command", f"Add a [publish.{name}] table to {file}."
             )
         elif name not in assigned:
             message = f"The policy does not assign the target {name} to {agent.settings.name}"
             yield warning(message, "To see the targets", agent.home.command("policy show"))
-        elif missing := [
-            program for program in (commands.command[0], *commands.withdraw[:1]) if not _is_runnable(program)
-        ]:
+        elif missing := _find_missing_programs(commands.command, commands.withdraw):
             message = f"The program {shell_quote(missing[0])} for the target {name} cannot be run"
             yield failed_check(message, f"Install the program, or give its absolute path in {file}.")
         else:
             yield passed_check(f"The target {name} has a command")
-            if (directory := find_directory(commands)) and agent.home.is_running:
+            directory = find_directory(commands)
+            if directory and agent.home.is_running:
                 yield _check_write_access(agent.home, directory, assigned[name])
+
     if assigned and not agent.home.is_running:
         yield failed_check("The publisher is not running", "To start it", agent.home.command("agent run"))
 
@@ -245,6 +263,7 @@ def _check_write_access(home: AgentHome, directory: Path, product: str) -> Diagn
     if str(directory) not in access:
         message = f"The running publisher has not tested {name} yet"
         return failed_check(message, "Wait a few seconds, and then run", home.command("doctor"))
+
     for path in str(directory), str(directory / product):
         if not access.get(path, True):
             return failed_check(
@@ -256,6 +275,14 @@ def _check_write_access(home: AgentHome, directory: Path, product: str) -> Diagn
     return passed_check(f"The running publisher can write to {name}")
 
 
+def _find_missing_programs(command: Sequence[str], withdraw: Sequence[str]) -> list[str]:
+    programs = [command[0]]
+    if withdraw:
+        programs.append(withdraw[0])
+    return [program for program in programs if not _is_runnable(program)]
+
+
 def _is_runnable(program: str) -> bool:
     """A command runs in an empty directory, so a relative path never refers to a program."""
-    return Path(shutil.which(program, path=search_path()) or "").is_absolute()
+    path = shutil.which(program, path=search_path())
+    return path is not None and Path(path).is_absolute()

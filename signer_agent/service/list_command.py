@@ -65,9 +65,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options, needs_coordinator=False) as context:
-        unfinished = [
-            record for record in read_unfinished(context.agent) if options.product in (None, record.product)
-        ]
+        unfinished = read_unfinished(context.agent)
+        if options.product is not None:
+            unfinished = [record for record in unfinished if record.product == options.product]
+
         duties = [] if _is_shut_out(context) else duties_of(context.name, unfinished)
         records, has_more = _choose_rows(context, options, duties, unfinished)
         to_sign = _proposals_to_sign(context)
@@ -100,7 +101,8 @@ def _is_shut_out(context: CommandContext) -> bool:
 
 def _examine_stops(context: CommandContext) -> StopReport:
     """Report on the current log, unless an old copy of it would name people who have since caught up."""
-    return examine_stops(context.agent, newest_stops(context.agent) if context.agent.is_current else [])
+    stops = newest_stops(context.agent) if context.agent.is_current else []
+    return examine_stops(context.agent, stops)
 
 
 def _choose_rows(
@@ -118,10 +120,13 @@ def _choose_rows(
     waiting = [duty.record for duty in duties]
     waiting += [record for record in unfinished if any(not step.is_optional for step in record.next_steps)]
     loaded = {(record.product, record.version): record for record in waiting}
-    versions = list(dict.fromkeys([*loaded, *((product, version) for _, product, version in newest)]))
+    recent = [(product, version) for _, product, version in newest]
+    versions = list(dict.fromkeys([*loaded, *recent]))
 
     others = agent.records(version for version in versions[: options.limit] if version not in loaded)
-    return [*loaded.values(), *others][: options.limit], len(versions) > options.limit
+    records = [*loaded.values(), *others]
+    has_more = len(versions) > options.limit
+    return records[: options.limit], has_more
 
 
 def _duty_to_json(duty: Duty) -> dict[str, object]:
@@ -136,7 +141,7 @@ def _duty_to_json(duty: Duty) -> dict[str, object]:
 def _proposals_to_sign(context: CommandContext) -> list[str]:
     """Return the digests of the proposed policies that wait for the user, except any that a thief signed."""
     agent = context.agent
-    state = context.agent.state
+    state = agent.state
     return [
         proposal.policy.digest
         for proposal in open_proposals(agent.pending_if_possible(), agent)
@@ -153,23 +158,8 @@ def _draw_summary(
     has_releases: bool,
 ) -> None:
     screen = context.screen
-    other_duties = [duty for duty in duties if duty.step.action not in _DECISIONS]
-    severities = {
-        explain_duty(step, record, context.viewer): severity_of(step) for record, step in other_duties
-    }
-    texts = list(severities)
-    for text in texts[:_MAX_SHOWN_DUTIES]:
-        screen.say(severities[text], text)
-    if hidden := texts[_MAX_SHOWN_DUTIES:]:
-        screen.say(Severity.WAITING, f"You have {count_text(len(hidden), 'more thing')} to do after these.")
-
-    decisions = [duty for duty in duties if duty.step.action in _DECISIONS]
-    if decisions:
-        requests = [record.request(step.request or "") for record, step in decisions]
-        distinct = {request.escalates or request.digest for request in requests}
-        can_veto = any(step.action is PendingAction.VETO for _, step in decisions)
-        count = count_text(len(distinct), "request is", "requests are")
-        screen.say(Severity.WAITING, f"{count} waiting for your {'review' if can_veto else 'approval'}.")
+    _draw_other_duties(context, duties)
+    _draw_decisions(context, duties)
 
     for message in to_accept.values():
         screen.say(Severity.WAITING, f"{message}.")
@@ -177,16 +167,46 @@ def _draw_summary(
         count = count_text(len(to_sign), "policy change is", "policy changes are")
         screen.say(Severity.WAITING, f"{count} waiting for your signature.")
 
-    if not (duties or to_sign or to_accept or _is_shut_out(context)):
-        idle = (
-            "No requests are waiting for your approval."
-            if has_releases
-            else "No one has requested a release yet."
-        )
-        screen.say(Severity.FACT, idle)
+    has_work = bool(duties or to_sign or to_accept)
+    if not has_work and not _is_shut_out(context):
+        if has_releases:
+            screen.say(Severity.FACT, "No requests are waiting for your approval.")
+        else:
+            screen.say(Severity.FACT, "No one has requested a release yet.")
 
     if reminder := remind_of_stops(context.agent):
         screen.say(*reminder)
+
+
+def _draw_other_duties(context: CommandContext, duties: Sequence[Duty]) -> None:
+    """Explain the first few duties that are not decisions, and count the rest."""
+    severities = {
+        explain_duty(step, record, context.viewer): severity_of(step)
+        for record, step in duties
+        if step.action not in _DECISIONS
+    }
+
+    screen = context.screen
+    texts = list(severities)
+    for text in texts[:_MAX_SHOWN_DUTIES]:
+        screen.say(severities[text], text)
+    if hidden := texts[_MAX_SHOWN_DUTIES:]:
+        screen.say(Severity.WAITING, f"You have {count_text(len(hidden), 'more thing')} to do after these.")
+
+
+def _draw_decisions(context: CommandContext, duties: Sequence[Duty]) -> None:
+    """Say how many requests are waiting for the user's decision."""
+    decisions = [duty for duty in duties if duty.step.action in _DECISIONS]
+    if not decisions:
+        return
+
+    requests = [record.request(step.request or "") for record, step in decisions]
+    distinct = {request.escalates or request.digest for request in requests}
+    count = count_text(len(distinct), "request is", "requests are")
+
+    can_veto = any(step.action is PendingAction.VETO for _, step in decisions)
+    task = "review" if can_veto else "approval"
+    context.screen.say(Severity.WAITING, f"{count} waiting for your {task}.")
 
 
 def _draw_rows(context: CommandContext, records: Sequence[ReleaseRecord], *, has_more: bool) -> None:
@@ -230,10 +250,12 @@ def _suggest_commands(context: CommandContext, duties: Sequence[Duty]) -> Iterat
     """Yield a label and a command for each duty. Several duties in one queue get the same command."""
     queued = {(_find_queue(duty), duty.record.main_request) for duty in duties}
     queue_sizes = Counter(queue for queue, _ in queued)
+
     for duty in duties:
         queue = _find_queue(duty)
         if queue and queue_sizes[queue] > 1:
-            yield _QUEUE_LABELS[queue].format(count=queue_sizes[queue]), context.command(queue)
+            label = _QUEUE_LABELS[queue].format(count=queue_sizes[queue])
+            yield label, context.command(queue)
         elif suggestion := find_command(duty.step, duty.record, context.viewer, names_release=True):
             yield suggestion
 
@@ -251,6 +273,7 @@ def _find_queue(duty: Duty) -> str | None:
 
 
 def _read_limit(text: str) -> int:
-    if not (text.isascii() and text.isdigit() and 0 < len(text) < 10 and int(text)):
+    is_number = text.isascii() and text.isdigit() and len(text) < 10
+    if not is_number or int(text) == 0:
         raise ArgumentTypeError("expected a whole number of at least 1")
     return int(text)

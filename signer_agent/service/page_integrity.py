@@ -44,14 +44,16 @@ def compare_pages(context: AgentContext) -> bool:
     with suppress(QuorumsealError):  # The agent reports an unavailable log itself.
         state, _ = context.synced_log()
         for signer in state.policy.signers:
-            for page in {key.application or "" for key in signer.keys if key.is_passkey}:
+            pages = {key.application or "" for key in signer.keys if key.is_passkey}
+            for page in pages:
                 people.setdefault(page, []).append(signer.name)
+
     passed = 0
     for page, names in people.items():
         with reporting(context, _SERVICE, names_text(names)):
             _check_page(page)
             passed += 1
-    return 0 < passed == len(people)
+    return bool(people) and passed == len(people)
 
 
 def _check_page(page: str) -> None:
@@ -71,7 +73,9 @@ def _check_page(page: str) -> None:
         raise UserFacingError(
             "phone.page", reason, "Make sure that this computer can reach the approval page."
         ) from None
-    if not is_our_page(bytes(body)) or not _REDIRECT_HEADERS.isdisjoint(response.headers):
+
+    redirects = not _REDIRECT_HEADERS.isdisjoint(response.headers)
+    if not is_our_page(bytes(body)) or redirects:
         raise UserFacingError(
             "phone.page",
             f"{page} differs from the page that this version generates, so it could deceive approvers",

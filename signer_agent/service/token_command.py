@@ -32,9 +32,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     settings = AgentHome.find(options.home).read_settings()
-    token = AuthToken.make(
-        settings.organization, open_unencrypted_key(settings.agent_key), at=datetime.now(UTC)
-    )
+    agent_key = open_unencrypted_key(settings.agent_key)
+    token = AuthToken.make(settings.organization, agent_key, at=datetime.now(UTC))
+
     if options.json:
         print_json({"done": True, "token": str(token), "expires": plain(token.signed_at + TOKEN_LIFETIME)})
     else:
