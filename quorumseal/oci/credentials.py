@@ -51,9 +51,13 @@ def _read_credentials(file: Path, name: str) -> RegistryCredentials | None:
     try:
         with file.open("rb") as opened:
             config = json.loads(opened.read(_MAX_FILE_BYTES))
+
         helper = config.get("credHelpers", {}).get(name) or config.get("credsStore")
-        if helper and (found := _run_helper(str(helper), name)):
-            return found
+        if helper:
+            credentials = _run_helper(str(helper), name)
+            if credentials:
+                return credentials
+
         entry = config.get("auths", {}).get(name, {})
         if token := entry.get("identitytoken"):
             return RegistryCredentials(token=str(token))
@@ -63,6 +67,7 @@ def _read_credentials(file: Path, name: str) -> RegistryCredentials | None:
     except (OSError, ValueError, AttributeError, TypeError):
         reason = f"a registry credentials file is unreadable or malformed: {file}"
         raise ImageError("image.login", reason, "Repair or remove the file, and log in again.") from None
+
     return RegistryCredentials(user=user, password=password) if colon else None
 
 
@@ -70,6 +75,7 @@ def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
     """Run a Docker credential helper, and return its credentials for the registry, or None if it has none."""
     if not _HELPER.fullmatch(helper):
         raise ValueError("invalid credential helper name")
+
     program = f"docker-credential-{helper}"
     try:
         result = subprocess.run(  # noqa: S603 - The user's own credentials file names this program.
@@ -82,11 +88,13 @@ def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
         if result.returncode:
             return None
         output: dict[str, Any] = json.loads(result.stdout)
-        user, secret = str(output["Username"]), str(output["Secret"])
+        user = str(output["Username"])
+        secret = str(output["Secret"])
     except (OSError, ValueError, LookupError, TypeError, subprocess.TimeoutExpired):
         reason = f"the credential helper {program} did not return credentials for {name}"
         next_step = "Check that the helper runs, or remove it from your credentials file and log in again."
         raise ImageError("image.login", reason, next_step) from None
+
     if user == _TOKEN:
         return RegistryCredentials(token=secret)
     return RegistryCredentials(user=user, password=secret)

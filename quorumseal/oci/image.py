@@ -35,11 +35,14 @@ def requested_image(reference: ImageReference, image: Image, name: str = "") -> 
         name: The artifact name of the image. It defaults to the repository path.
     """
     name = name or reference.repository
-    named = {name: image.digest}
-    for platform in image.platforms if image.is_index else ():
-        named[f"{name}/{platform.name.replace('/', '-')}"] = platform.digest
+    digests = {name: image.digest}
+    if image.is_index:
+        for platform in image.platforms:
+            suffix = platform.name.replace("/", "-")
+            digests[f"{name}/{suffix}"] = platform.digest
+
     uri = f"{IMAGE_SCHEME}{reference}"
-    subjects = tuple(Subject(name=name, digest=hash_of(digest), uri=uri) for name, digest in named.items())
+    subjects = tuple(Subject(name=name, digest=hash_of(digest), uri=uri) for name, digest in digests.items())
     return RequestedImage(uri=uri, subjects=subjects)
 
 
@@ -56,16 +59,23 @@ def describe_image(image: Image, previous: Image | None) -> Iterator[tuple[str, 
     """
     earlier = {platform.name: platform for platform in previous.platforms} if previous else {}
     for platform in image.platforms:
-        name = platform.name or "any platform"
-        created = platform.configuration.created
-        created_text = f", created {created[:10]}" if created > "1980" else ""
-        if was := earlier.pop(platform.name, None):
-            lines = list(_list_changes(was, platform))
+        if earlier_platform := earlier.pop(platform.name, None):
+            lines = list(_list_layer_changes(earlier_platform, platform))
+            lines += _list_setting_changes(earlier_platform, platform)
         else:
             lines = [f"{name}: {value}" for part in _list_settings(platform) for name, value in part.items()]
-        layers = count_text(len(platform.layers), "layer")
-        yield f"{name}: {size_text(platform.size)} in {layers}{created_text}", lines
-    yield from ((f"no longer available for {name}", []) for name in earlier)
+        yield _platform_heading(platform), lines
+
+    for name in earlier:
+        yield f"no longer available for {name}", []
+
+
+def _platform_heading(platform: Platform) -> str:
+    name = platform.name or "any platform"
+    layers = count_text(len(platform.layers), "layer")
+    created = platform.configuration.created
+    created_text = f", created {created[:10]}" if created > "1980" else ""
+    return f"{name}: {size_text(platform.size)} in {layers}{created_text}"
 
 
 def _list_settings(platform: Platform) -> tuple[dict[str, str], ...]:
@@ -74,8 +84,10 @@ def _list_settings(platform: Platform) -> tuple[dict[str, str], ...]:
     return platform.configuration.settings, labels, platform.annotations
 
 
-def _list_changes(previous: Platform, current: Platform) -> Iterator[str]:
-    old_layers, new_layers = ({layer.digest for layer in platform.layers} for platform in (previous, current))
+def _list_layer_changes(previous: Platform, current: Platform) -> Iterator[str]:
+    old_layers = {layer.digest for layer in previous.layers}
+    new_layers = {layer.digest for layer in current.layers}
+
     if added := [layer for layer in current.layers if layer.digest not in old_layers]:
         size = size_text(sum(layer.size for layer in added))
         yield f"new layers: {len(added)} of {len(current.layers)}, {size}"
@@ -83,6 +95,9 @@ def _list_changes(previous: Platform, current: Platform) -> Iterator[str]:
         yield f"removed layers: {len(removed)} of {len(previous.layers)}"
     if old_layers == new_layers and current.layers != previous.layers:
         yield "the same layers in a different order, which can change the resulting files"
+
+
+def _list_setting_changes(previous: Platform, current: Platform) -> Iterator[str]:
     for old, new in zip(_list_settings(previous), _list_settings(current), strict=True):
         for name in sorted(old.keys() | new.keys()):
             if old.get(name) != new.get(name):

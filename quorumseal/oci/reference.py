@@ -50,17 +50,18 @@ class ImageReference(Frozen):
 
 def read_reference(text: str) -> ImageReference:
     """Parse an image reference in the form that ``docker pull`` accepts. The default host is Docker Hub."""
-    found = _REFERENCE.fullmatch(text) if len(text) <= _MAX_NAME_CHARS else None
-    if found is None:
+    parts = _REFERENCE.fullmatch(text) if len(text) <= _MAX_NAME_CHARS else None
+    if parts is None:
         raise ImageError("image.reference", f"{quoted(text)} is not a valid image reference")
-    host = (found["host"] or "") + (found["port"] or "")
-    repository = found["repository"]
+
+    fields = parts.groupdict(default="")
+    host = fields["host"] + fields["port"]
+    repository = fields["repository"]
     if not host:
         host = _HUB
-        repository = repository if "/" in repository else f"library/{repository}"
-    return ImageReference(
-        host=host, repository=repository, tag=found["tag"] or "", digest=found["digest"] or ""
-    )
+        if "/" not in repository:
+            repository = f"library/{repository}"
+    return ImageReference(host=host, repository=repository, tag=fields["tag"], digest=fields["digest"])
 
 
 def find_reference(image: RequestedImage) -> ImageReference | None:
@@ -88,6 +89,9 @@ def tag_fits(tag: str, version: str, *, allow_variant: bool = False) -> bool:
     tag = tag.removeprefix("v")
     version = version.removeprefix("v")
     spellings = (version, version.replace("+", "_"))  # An image tag cannot contain "+".
-    if allow_variant and tag.startswith(tuple(f"{own}-" for own in spellings)):
+
+    if allow_variant and any(tag.startswith(f"{spelling}-") for spelling in spellings):
         return True
-    return not re.search(r"\d", tag) or any(f"{own}.".startswith(f"{tag}.") for own in spellings)
+    if not re.search(r"\d", tag):
+        return True  # The tag promises no version.
+    return any(f"{spelling}.".startswith(f"{tag}.") for spelling in spellings)

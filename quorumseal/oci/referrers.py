@@ -39,22 +39,27 @@ def push_attachment(
         kind: The OCI artifact type of the attachment.
     """
     subject = repository.fetch_manifest(image)
+    config = _push_blob(repository, _EMPTY_JSON, _EMPTY)
+    layer = _push_blob(repository, data, kind)
     document = _document(
         MANIFEST,
         artifactType=kind,
-        config=_push_blob(repository, _EMPTY_JSON, _EMPTY),
-        layers=[_push_blob(repository, data, kind)],
+        config=config,
+        layers=[layer],
         subject=_descriptor(subject.digest, subject.media_type, len(subject.data)),
         annotations=dict(annotations or {}),
     )
-    put = repository.push_manifest(document.digest, document)
-    if "oci-subject" not in put.headers and repository.referrers(image, kind) is None:
+    response = repository.push_manifest(document.digest, document)
+
+    # A registry without the referrers API does not list the attachment by itself.
+    if "oci-subject" not in response.headers and repository.referrers(image, kind) is None:
         entry = _descriptor(document.digest, MANIFEST, len(document.data))
         entry |= {"artifactType": kind, "annotations": dict(annotations or {})}
         _update_tag(repository, _tag(image), "manifests", _index, add=entry)
+
     referrers = _fetch_list(repository, image, kind)
-    listed = any(referrer.get("digest") == document.digest for referrer in referrers)
-    if not listed or _fetch_attachment(repository, document.digest, kind) != data:
+    is_listed = any(referrer.get("digest") == document.digest for referrer in referrers)
+    if not is_listed or _fetch_attachment(repository, document.digest, kind) != data:
         raise ImageError("image.unreachable", f"{repository} does not return the new attachment of {image}")
 
 
@@ -65,30 +70,34 @@ def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator
     after the other attachments have been yielded, so that a malformed attachment cannot hide a valid one.
     """
     listed = _fetch_list(repository, image, kind)
-    error = None
+    first_error = None
     for referrer in listed[:MAX_ATTACHMENTS]:
         try:
             data = _fetch_attachment(repository, digest_in(referrer), kind)
-        except ImageError as reason:
-            error = error or reason
+        except ImageError as error:
+            if first_error is None:
+                first_error = error
         else:
             if data is not None:
                 yield data
+
     if len(listed) > MAX_ATTACHMENTS:
         raise ImageError(
             "image.malformed",
             f"{repository} lists {len(listed)} attachments of {image}, but only {MAX_ATTACHMENTS} were read",
         )
-    if error is not None:
-        raise error
+    if first_error is not None:
+        raise first_error
 
 
 def _fetch_list(repository: Repository, image: str, kind: str) -> list[dict[str, Any]]:
-    found = repository.referrers(image, kind)
-    if found is None:
+    referrers = repository.referrers(image, kind)
+    if referrers is None:
         index = repository.find_manifest(_tag(image))
-        found = [] if index is None else objects_in(index.read(), "manifests")
-    return [referrer for referrer in found if referrer.get("artifactType") == kind]
+        if index is None:
+            return []
+        referrers = objects_in(index.read(), "manifests")
+    return [referrer for referrer in referrers if referrer.get("artifactType") == kind]
 
 
 def _fetch_attachment(repository: Repository, digest: str, kind: str) -> bytes | None:
@@ -106,11 +115,12 @@ def _tag(image: str) -> str:
 
 def remove_attachments(repository: Repository, image: str, kind: str, annotations: Mapping[str, str]) -> None:
     """Remove an image's attachments that have the artifact type ``kind`` and all of these annotations."""
-    found = repository.referrers(image, kind)
-    if found is None:
+    referrers = repository.referrers(image, kind)
+    if referrers is None:
         _update_tag(repository, _tag(image), "manifests", _index, remove=annotations)
         return
-    for referrer in found:
+
+    for referrer in referrers:
         fields = referrer if "annotations" in referrer else _read_manifest(repository, referrer)
         if _has_annotations(fields, annotations):
             repository.delete_manifest(digest_in(referrer))
@@ -156,32 +166,41 @@ def _update_tag(
     """
     for _ in range(_MAX_ATTEMPTS):
         listed = _entries_of_tag(repository.find_manifest(tag), list_field)
-        wanted = [
-            referrer for referrer in listed or () if remove is None or not _has_annotations(referrer, remove)
-        ]
-        wanted += [add] if add is not None and add not in wanted else []
+        wanted = list(listed or ())
+        if remove is not None:
+            wanted = [entry for entry in wanted if not _has_annotations(entry, remove)]
+        if add is not None and add not in wanted:
+            wanted.append(add)
         if wanted == listed:
             return
+
         document = write(wanted)
         if len(document.data) > MAX_MANIFEST_BYTES:
             document = write([add] if add else [])
         repository.push_manifest(tag, document)
+
     raise ImageError(
         "image.unreachable",
         f"{repository} does not keep the updated tag {tag}, possibly because another program overwrites it",
     )
 
 
-def _entries_of_tag(found: FetchedManifest | None, list_field: str) -> list[dict[str, Any]] | None:
+def _entries_of_tag(manifest: FetchedManifest | None, list_field: str) -> list[dict[str, Any]] | None:
     """Return the entries that are stored under a tag, or None if the list is malformed.
 
     A malformed list is not treated as empty, because other tools may still be able to read its entries.
     """
-    with suppress(ImageError, ValueError):
-        listed = [] if found is None else objects_in(found.read(), list_field)
-        _json({list_field: listed})  # This rejects numbers such as 1e999, which cannot be written back.
-        return listed if all(map(digest_in, listed)) else None
-    return None
+    if manifest is None:
+        return []
+
+    try:
+        entries = objects_in(manifest.read(), list_field)
+        _json({list_field: entries})  # This rejects numbers such as 1e999, which cannot be written back.
+        for entry in entries:
+            digest_in(entry)  # This rejects an entry without a valid digest.
+    except (ImageError, ValueError):
+        return None
+    return entries
 
 
 def _descriptor(digest: str, media_type: str, size: int) -> dict[str, Any]:
@@ -189,7 +208,8 @@ def _descriptor(digest: str, media_type: str, size: int) -> dict[str, Any]:
 
 
 def _push_blob(repository: Repository, data: bytes, media_type: str) -> dict[str, Any]:
-    return _descriptor(repository.push_blob(data), media_type, len(data))
+    digest = repository.push_blob(data)
+    return _descriptor(digest, media_type, len(data))
 
 
 def _document(media_type: str, **fields: Any) -> FetchedManifest:
@@ -205,7 +225,8 @@ def add_signature(
     repository: Repository, image: str, kind: str, payload: bytes, annotations: Mapping[str, str]
 ) -> None:
     """Store a signature where cosign 2 and podman look for it: in a layer under ``sha256-HEX.sig``."""
-    layer = {**_push_blob(repository, payload, kind), "annotations": dict(annotations)}
+    layer = _push_blob(repository, payload, kind)
+    layer["annotations"] = dict(annotations)
     _update_tag(repository, f"{_tag(image)}.sig", "layers", partial(_signed_manifest, repository), add=layer)
 
 
@@ -218,4 +239,5 @@ def remove_signatures(repository: Repository, image: str, annotations: Mapping[s
 def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> FetchedManifest:
     files = {"type": "layers", "diff_ids": [digest_in(layer) for layer in layers]}
     config = _json({"architecture": "", "os": "", "config": {}, "rootfs": files})
-    return _document(MANIFEST, config=_push_blob(repository, config, CONFIG), layers=layers)
+    config_descriptor = _push_blob(repository, config, CONFIG)
+    return _document(MANIFEST, config=config_descriptor, layers=layers)

@@ -132,6 +132,7 @@ class Repository:
         if allowlist is not None and not is_allowed(url, allowlist.prefixes):
             reason = f"{reference.host} was not contacted, because your settings do not allow this repository"
             raise allowlist.explain_error(reason, url)
+
         self.host = reference.host
         self.name = reference.repository
         self._allowlist = allowlist
@@ -150,18 +151,17 @@ class Repository:
         if response.status == _NOT_FOUND:
             return None
         self._check_status(response, _OK)
-        found = FetchedManifest(
-            data=response.body, media_type=response.headers.get("content-type", "").partition(";")[0]
-        )
-        self._check_digest(found.data, wanted)
-        return found
+
+        self._check_digest(response.body, wanted)
+        media_type = response.headers.get("content-type", "").partition(";")[0]
+        return FetchedManifest(data=response.body, media_type=media_type)
 
     def fetch_manifest(self, wanted: str) -> FetchedManifest:
         """Return the manifest or index for a tag or digest. Raise ``ImageError`` if it does not exist."""
-        found = self.find_manifest(wanted)
-        if found is None:
+        manifest = self.find_manifest(wanted)
+        if manifest is None:
             raise ImageError("image.unknown", f"{self} has no image {wanted}")
-        return found
+        return manifest
 
     def fetch_blob(self, digest: str) -> bytes:
         """Download a small blob, such as an image configuration, and check it against its digest."""
@@ -200,9 +200,12 @@ class Repository:
         digest = f"sha256:{hashlib.sha256(data).hexdigest()}"
         if self.has_blob(digest):
             return digest
-        upload = self._check_status(self._call("POST", "blobs/uploads/", body=b""), _ACCEPTED)
+
+        upload = self._call("POST", "blobs/uploads/", body=b"")
+        self._check_status(upload, _ACCEPTED)
+
         location = self._join(f"{self._base}blobs/uploads/", upload.headers.get("location", ""))
-        location += ("&" if "?" in location else "?") + urlencode({"digest": digest})
+        location = _add_query(location, {"digest": digest})
         put = self._call("PUT", location, {"Content-Type": "application/octet-stream"}, data)
         self._check_status(put, _CREATED)
         return digest
@@ -225,8 +228,8 @@ class Repository:
     def referrers(self, digest: str, artifact_type: str) -> list[dict[str, Any]] | None:
         """List the manifests that refer to ``digest``. Return None if the registry has no referrers API."""
         location = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}"
-        found = []
-        read = 0
+        manifests = []
+        bytes_read = 0
         for _ in range(_MAX_PAGES):
             response = self._call("GET", location, max_bytes=MAX_LIST_BYTES)
             # If another error were mistaken for a missing API, a withdrawal would leave approvals behind.
@@ -234,13 +237,16 @@ class Repository:
                 self._check_status(response, _OK)
             if response.status != _OK or not response.headers.get("content-type", "").startswith(INDEX):
                 return None
-            read += len(response.body)
-            if read > MAX_LIST_BYTES:
+
+            bytes_read += len(response.body)
+            if bytes_read > MAX_LIST_BYTES:
                 break
-            found += objects_in(read_object(read_json(response.body)), "manifests")
+            page = read_object(read_json(response.body))
+            manifests += objects_in(page, "manifests")
+
             next_page = _NEXT.match(response.headers.get("link", ""))
             if next_page is None:
-                return found
+                return manifests
             location = next_page[1]
         raise ImageError("image.malformed", f"{self} returned too long a list of referrers for {digest}")
 
@@ -266,6 +272,7 @@ class Repository:
         url = self._join(self._base, location)
         headers = headers or {}
         send = partial(self._send, method, body=body, max_bytes=max_bytes, write=write)
+
         response = self._follow_redirects(method, url, headers, send)
         if response.status == _UNAUTHORIZED:
             # The scope for deletion is requested only now, because some registries reject unknown scopes.
@@ -281,10 +288,13 @@ class Repository:
         """Send a request and follow its redirects. Only the registry's own origin receives credentials."""
         for _ in range(_MAX_REDIRECTS):
             address = self._address(url)
-            own = {"Authorization": self._authorization} if self._authorization else {}
-            fields = {**headers, **(own if self._is_registry_origin(address) else {})}
+            fields = dict(headers)
+            is_registry = self._is_registry_origin(address)
+            if is_registry and self._authorization:
+                fields["Authorization"] = self._authorization
+
             response = send(address, fields)
-            if response.status == _UNAUTHORIZED and not self._is_registry_origin(address):
+            if response.status == _UNAUTHORIZED and not is_registry:
                 reason = f"{self.host} redirected to {address.host}, which requires its own credentials"
                 raise ImageError("image.unreachable", reason)
             if response.status not in REDIRECTS or method not in ("GET", "HEAD"):
@@ -305,10 +315,13 @@ class Repository:
         try:
             if write is None:
                 return client.call(method, url, headers, body, max_bytes=max_bytes)
+
             timeout = min(client.seconds, _MAX_SILENT_SECONDS)
             client = replace(client, seconds=timeout, min_bytes_per_second=_MIN_BYTES_PER_SECOND)
             with client.open(method, url, headers, body) as (response, chunks):
-                for chunk in chunks if response.status == _OK else ():
+                if response.status != _OK:
+                    return response
+                for chunk in chunks:
                     max_bytes -= len(chunk)
                     if max_bytes < 0:
                         raise HttpRequestError("the layer is larger than the image's manifest declares")
@@ -328,13 +341,15 @@ class Repository:
             address = parse_http_url(quote(url, safe="%/:=&?~#+!$,;'@()*[]"))
         except ValueError as reason:
             raise ImageError("image.unreachable", f"{self.host} returned an invalid URL: {reason}") from None
-        if not (address.secure or (self._local and _LOCAL.fullmatch(address.authority))):
+
+        stays_local = self._local and _LOCAL.fullmatch(address.authority)
+        if not address.secure and not stays_local:
             raise ImageError("image.unreachable", f"{self.host} redirected to {address.host} without https")
         return address
 
     def _is_registry_origin(self, url: HttpUrl) -> bool:
-        own = self._address(self._base)
-        return (url.secure, url.host, url.port) == (own.secure, own.host, own.port)
+        registry = self._address(self._base)
+        return (url.secure, url.host, url.port) == (registry.secure, registry.host, registry.port)
 
     def _check_address(self, server: HttpUrl, ip: str) -> None:
         """Check an IP address before connecting to the registry or to a server that the registry names.
@@ -347,8 +362,11 @@ class Repository:
             raise HttpRequestError(f"the host resolves to {ip}, a local, link-local, or multicast address")
         if self._allowlist is None or self._is_registry_origin(server) or is_public_address(ip):
             return
-        origin = f"{'https' if server.secure else 'http'}://{server.authority}"
-        if not is_allowed(origin + server.target.partition("?")[0], self._allowlist.prefixes):
+
+        scheme = "https" if server.secure else "http"
+        origin = f"{scheme}://{server.authority}"
+        path = server.target.partition("?")[0]
+        if not is_allowed(origin + path, self._allowlist.prefixes):
             reason = f"{self.host} redirected to {server.authority}, an internal host that was not contacted"
             raise self._allowlist.explain_error(reason, origin)
 
@@ -357,29 +375,40 @@ class Repository:
         scheme, _, rest = challenge.partition(" ")
         credentials = self._login(self.host)
         parameters = dict(_CHALLENGE.findall(rest))
-        basic = f"{credentials.user}:{credentials.password}" if credentials and credentials.user else ""
-        encoded = f"Basic {b64encode(basic.encode()).decode()}" if basic else ""
-        if scheme.lower() == "basic" and encoded:
-            return encoded
+
+        basic = _basic_authorization(credentials)
+        if scheme.lower() == "basic" and basic:
+            return basic
         if scheme.lower() != "bearer" or "realm" not in parameters:
             raise self._login_error()
-        query = {"scope": f"repository:{self.name}:{self._actions}", "service": parameters.get("service", "")}
-        realm = self._address(parameters["realm"])
-        if credentials and credentials.token:
-            grant = {"grant_type": "refresh_token", "refresh_token": credentials.token}
-            form = {**query, **grant, "client_id": "quorumseal"}
-            headers = {"Content-Type": "application/x-www-form-urlencoded"}
-            response = self._send("POST", realm, headers, urlencode(form).encode())
-        else:
-            url = parameters["realm"] + ("&" if "?" in parameters["realm"] else "?") + urlencode(query)
-            response = self._send("GET", self._address(url), {"Authorization": encoded} if encoded else {})
+
+        response = self._request_token(parameters, credentials)
         if response.status != _OK:
             raise self._login_error()
+
         fields = read_object(read_json(response.body))
         token = fields.get("token") or fields.get("access_token")
         if not isinstance(token, str) or not token.isascii() or not token.isprintable():
             raise self._login_error()
         return f"Bearer {token}"
+
+    def _request_token(
+        self, challenge: Mapping[str, str], credentials: RegistryCredentials | None
+    ) -> HttpResponse:
+        """Ask the server that a bearer challenge names for a token that gives access to this repository."""
+        query = {"scope": f"repository:{self.name}:{self._actions}", "service": challenge.get("service", "")}
+        realm = self._address(challenge["realm"])
+
+        if credentials and credentials.token:
+            grant = {"grant_type": "refresh_token", "refresh_token": credentials.token}
+            form = {**query, **grant, "client_id": "quorumseal"}
+            headers = {"Content-Type": "application/x-www-form-urlencoded"}
+            return self._send("POST", realm, headers, urlencode(form).encode())
+
+        url = self._address(_add_query(challenge["realm"], query))
+        basic = _basic_authorization(credentials)
+        headers = {"Authorization": basic} if basic else {}
+        return self._send("GET", url, headers)
 
     def _check_status(self, response: HttpResponse, status: int) -> HttpResponse:
         if response.status in (_UNAUTHORIZED, _FORBIDDEN):
@@ -401,11 +430,25 @@ class Repository:
             raise ImageError("image.mismatch", f"{self} sent content that does not match {wanted}")
 
 
+def _basic_authorization(credentials: RegistryCredentials | None) -> str | None:
+    """Return the ``Authorization`` header for a user name and password, or None if there is no user name."""
+    if not credentials or not credentials.user:
+        return None
+    login = f"{credentials.user}:{credentials.password}"
+    return f"Basic {b64encode(login.encode()).decode()}"
+
+
+def _add_query(url: str, parameters: Mapping[str, str]) -> str:
+    separator = "&" if "?" in url else "?"
+    return url + separator + urlencode(parameters)
+
+
 def is_own_address(address: str) -> bool:
     """Return whether an IP address belongs to this computer."""
     ip = _read_ip_address(address)
     if ip.is_loopback or ip.is_unspecified:
         return True
+
     family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
     # A computer can bind only to its own addresses, and binding a UDP socket sends no packets.
     with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
@@ -423,5 +466,6 @@ def is_forbidden(text: str) -> bool:
 def _read_ip_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     """Parse an IP address, ignoring its zone ID. Convert an IPv4-mapped IPv6 address to IPv4."""
     address = ipaddress.ip_address(text.partition("%")[0])
-    mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
-    return mapped or address
+    if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped:
+        return address.ipv4_mapped
+    return address
