@@ -44,15 +44,23 @@ def upload_artifact(
     with open_regular_file(path) as file:
         size = os.fstat(file.fileno()).st_size
         offset = 0
-        data = b""
+        data = b""  # The first, empty chunk asks how much the coordinator already has.
         setbacks = 0
+
         try:
-            while (
-                stored := client.put_artifact(request, sha256, offset, ArtifactChunk(size=size, data=data))
-            ) != size:
-                setbacks += not data or stored != offset + len(data)
-                require(stored < size and setbacks <= _MAX_SETBACKS + 1, "coordinator.response")
-                progress(offset := file.seek(stored), size)
+            while True:
+                stored = client.put_artifact(request, sha256, offset, ArtifactChunk(size=size, data=data))
+                if stored == size:
+                    return
+
+                if not data or stored != offset + len(data):
+                    setbacks += 1
+                require(stored < size, "coordinator.response")
+                # The first, empty chunk was counted as a setback too.
+                require(setbacks <= _MAX_SETBACKS + 1, "coordinator.response")
+
+                offset = file.seek(stored)
+                progress(offset, size)
                 data = file.read(min(CHUNK_BYTES, size - offset))
         finally:
             progress(size, size)
@@ -62,9 +70,8 @@ def upload_release(client: Transport, request: str, files: Mapping[bytes, str]) 
     """Upload the files of a request that is already in the log, given their paths by hash, with progress."""
     try:
         for number, (sha256, path) in enumerate(files.items(), 1):
-            upload_artifact(
-                client, request, sha256, path, progress_meter(f"Uploading file {number} of {len(files)}")
-            )
+            progress = progress_meter(f"Uploading file {number} of {len(files)}")
+            upload_artifact(client, request, sha256, path, progress)
     except QuorumsealError as error:
         from quorumseal.messages.errors import explain_to_member
 
@@ -95,10 +102,11 @@ def download_artifact(
     try:
         with Path(path).open("a+b") as file:
             is_resumed = file.tell() > 0
-            if not (
-                _append_rest(client, sha256, file, progress, room)
-                or (is_resumed and _append_rest(client, sha256, file, progress, room))
-            ):
+            is_intact = _append_rest(client, sha256, file, progress, room)
+            if not is_intact and is_resumed:
+                # The earlier part may have been the damaged one. The file is now empty, so start over.
+                is_intact = _append_rest(client, sha256, file, progress, room)
+            if not is_intact:
                 raise QuorumsealError("storage.damaged")
     except OSError:
         raise QuorumsealError("storage.local_space", cause="disk") from None
@@ -111,21 +119,26 @@ def _append_rest(client: Transport, sha256: bytes, file: BinaryIO, progress: Pro
     file.seek(0)
     digest = hashlib.file_digest(file, "sha256")  # type: ignore[call-overload]
     done = file.tell()
+
     with ThreadPoolExecutor(1) as network:
-        following = None
+        next_chunk = None
         while digest.digest() != sha256:
-            chunk = following.result() if following else client.get_artifact(sha256, done)
+            chunk = next_chunk.result() if next_chunk else client.get_artifact(sha256, done)
             require(chunk.size <= MAX_FILE_BYTES, "coordinator.response")
             require(chunk.size <= room, "storage.local_space", cause="cache")
             free_afterward = shutil.disk_usage(file.name).free - (chunk.size - done)
             require(free_afterward >= MIN_FREE_BYTES, "storage.local_space", cause="disk")
+
             if done >= chunk.size:
                 file.truncate(0)
                 return False
             require(len(chunk.data) == min(CHUNK_BYTES, chunk.size - done), "coordinator.response")
             done += len(chunk.data)
+
             # The next chunk arrives while this one is written and hashed.
-            following = network.submit(client.get_artifact, sha256, done) if done < chunk.size else None
+            next_chunk = None
+            if done < chunk.size:
+                next_chunk = network.submit(client.get_artifact, sha256, done)
             file.write(chunk.data)
             digest.update(chunk.data)
             progress(done, chunk.size)

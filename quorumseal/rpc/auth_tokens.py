@@ -43,7 +43,8 @@ class AuthToken(Frozen):
     def make(cls, organization: str, key: PrivateKey, *, at: datetime) -> Self:
         """Create a token that is valid for ``TOKEN_LIFETIME``, starting at the time ``at``."""
         expires = int((at + TOKEN_LIFETIME).timestamp())
-        return cls(key=key.public.raw, expires=expires, signature=key.sign(_text(organization, expires)))
+        signature = key.sign(_text(organization, expires))
+        return cls(key=key.public.raw, expires=expires, signature=signature)
 
     @classmethod
     def read(cls, headers: Sequence[str]) -> Self:
@@ -53,6 +54,7 @@ class AuthToken(Frozen):
             data = urlsafe_b64decode(headers[0].removeprefix(_SCHEME) + "=")
         except ValueError:
             raise QuorumsealError("caller.token") from None
+
         token = cls(
             key=data[:_KEY_BYTES],
             expires=int.from_bytes(data[_KEY_BYTES : _KEY_BYTES + _EXPIRY_BYTES]),

@@ -80,6 +80,7 @@ def write_error(error: QuorumsealError, status_code: int, message: str) -> bytes
             info.metadata[name] = text
             if info.ByteSize() > MAX_INFO_BYTES:
                 del info.metadata[name]
+
     status = Status(code=status_code, message=message)
     status.details.add().Pack(info)
     return status.SerializeToString()
@@ -95,14 +96,23 @@ def read_error(data: bytes) -> CoordinatorError:
 
     info = ErrorInfo()
     with suppress(DecodeError):
-        any(detail.Unpack(info) for detail in Status.FromString(data).details)
-    if info.domain != ERROR_DOMAIN or not (reason := _REASON.fullmatch(info.reason)):
+        for detail in Status.FromString(data).details:
+            if detail.Unpack(info):
+                break
+
+    reason = _REASON.fullmatch(info.reason)
+    if info.domain != ERROR_DOMAIN or not reason:
         return CoordinatorError("coordinator.refused")
     code = ".".join(reason.groups()).lower()
     if not is_allowed_error_code(code):
         return CoordinatorError("coordinator.refused", said=code)
-    names = [name for name in sorted(info.metadata) if _FACT_NAME.fullmatch(name)][:MAX_FACTS]
-    facts = {name: fact for name in names if (fact := _read_fact(name, info.metadata[name])) is not None}
+
+    names = [name for name in sorted(info.metadata) if _FACT_NAME.fullmatch(name)]
+    facts = {}
+    for name in names[:MAX_FACTS]:
+        fact = _read_fact(name, info.metadata[name])
+        if fact is not None:
+            facts[name] = fact
     return CoordinatorError(code, **facts)
 
 
@@ -115,7 +125,9 @@ def is_allowed_error_code(code: str) -> bool:
 def write_fact(fact: Fact) -> str | None:
     """Return a fact as an ``ErrorInfo`` metadata value, or None if it is free text, which is not sent."""
     if isinstance(fact, tuple):
-        return "".join(f"{word}," for word in [*filter(_WORD.fullmatch, fact)][:MAX_TEXTS_PER_FACT])
+        words = [word for word in fact if _WORD.fullmatch(word)]
+        return "".join(f"{word}," for word in words[:MAX_TEXTS_PER_FACT])
+
     text = format_timestamp(fact) if isinstance(fact, datetime) else str(fact)
     return text if _WORD.fullmatch(text) else None
 
@@ -123,7 +135,8 @@ def write_fact(fact: Fact) -> str | None:
 def _read_fact(name: str, text: str) -> Fact | None:
     """Infer a fact's type, because ``ErrorInfo`` has only strings. Each list item ends in a comma."""
     if not text or "," in text:
-        return tuple(filter(_WORD.fullmatch, text.split(",")[:MAX_TEXTS_PER_FACT]))
+        items = text.split(",")[:MAX_TEXTS_PER_FACT]
+        return tuple(item for item in items if _WORD.fullmatch(item))
     if name in ("limit", "size") and _NUMBER.fullmatch(text):  # Other digits can be a name or a version.
         return int(text)
     with suppress(FormatError):

@@ -77,13 +77,12 @@ class GrpcTransport:
         max_wait = write_duration(wait_seconds)
         request = wire.ReadLogRequest(origin=origin or "", start_index=start, max_wait=max_wait)
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
+
         with _parsing_response():
             frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
             require(all(len(node_hash) == HASH_SIZE for node_hash in frontier), "coordinator.response")
-            require(
-                page.start_index <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES,
-                "coordinator.response",
-            )
+            require(page.start_index <= MAX_INTEGER, "coordinator.response")
+            require(len(page.checkpoint) <= MAX_NOTE_BYTES, "coordinator.response")
             return LogPage(
                 origin=check_log_origin(page.origin) if page.origin else "",
                 start=page.start_index,
@@ -103,26 +102,35 @@ class GrpcTransport:
         self._call(wire.SubmitCosignatureRequest(checkpoint=note), wire.SubmitCosignatureResponse)
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        found: dict[str, Attachment] = {}
+        attachments: dict[str, Attachment] = {}
         remaining = sorted(set(digests))
         allow_large = False
         ends_at = time.monotonic() + TRANSFER_SECONDS
+
         while remaining:
             batch = remaining[:MAX_DIGESTS_PER_CALL]
             remaining = remaining[MAX_DIGESTS_PER_CALL:]
-            seconds = min(TRANSFER_SECONDS if allow_large else CALL_SECONDS, ends_at - time.monotonic())
+            call_seconds = TRANSFER_SECONDS if allow_large else CALL_SECONDS
+            seconds = min(call_seconds, ends_at - time.monotonic())
             if seconds <= 0:
                 raise self._channels.unreachable("slow")
+
             request = wire.BatchGetAttachmentsRequest(digests=batch, allow_large=allow_large)
             answer = self._call(request, wire.BatchGetAttachmentsResponse, seconds)
             with _parsing_response():
                 sent = [Attachment(data=data) for data in at_most(len(batch), answer.attachments)]
                 deferred = set(at_most(len(batch), answer.deferred_digests)).intersection(batch)
-            found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
-            require(not allow_large or len(deferred) < len(batch), "coordinator.response")
+            for attachment in sent:
+                digest = attachment.digest
+                if digest in batch:
+                    attachments[digest] = attachment
+
+            # A coordinator that deferred the whole batch again would keep this loop from making progress.
+            if allow_large:
+                require(len(deferred) < len(batch), "coordinator.response")
             remaining = [*sorted(deferred), *remaining]
             allow_large = bool(deferred)
-        return found
+        return attachments
 
     def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
         sent = wire.PutArtifactRequest(
@@ -197,15 +205,17 @@ class GrpcTransport:
         return self._call(request, wire.PollSigningTaskResponse).task
 
     def get_release_key_status(self, release: str = "") -> ReleaseKeyStatus:
-        answer = self._call(
-            wire.GetReleaseKeyStatusRequest(release=release), wire.GetReleaseKeyStatusResponse
-        )
+        request = wire.GetReleaseKeyStatusRequest(release=release)
+        answer = self._call(request, wire.GetReleaseKeyStatusResponse)
+
         with _parsing_response():
             waiting: dict[str, list[AwaitedHolder]] = {}
             for holder in at_most(MAX_WAITING_SIGNATURES * MAX_HOLDERS, answer.awaited_holders):
-                subject = (check_release_name if "@" in holder.subject else check_name)(holder.subject)
+                is_release = "@" in holder.subject
+                subject = check_release_name(holder.subject) if is_release else check_name(holder.subject)
                 awaited = AwaitedHolder(name=check_name(holder.name), reason=HolderReason.read(holder.reason))
                 waiting.setdefault(subject, []).append(awaited)
+
             unsigned = at_most(MAX_WAITING_SIGNATURES, answer.unsigned_releases)
             return ReleaseKeyStatus(
                 receipts=tuple(map(read_envelope, at_most(MAX_RECEIPTS, answer.policy_receipts))),
@@ -227,8 +237,10 @@ class GrpcTransport:
         channels = channels or self._channels
         method = type(request).__name__.removesuffix("Request")
         data = request.SerializeToString()
-        channels.time_budget.add(sending := len(data) / MIN_BYTES_PER_SECOND)
-        answer = channels.call(method, data, seconds=seconds + sending)
+
+        sending_seconds = len(data) / MIN_BYTES_PER_SECOND
+        channels.time_budget.add(sending_seconds)
+        answer = channels.call(method, data, seconds=seconds + sending_seconds)
         with _parsing_response():
             return kind.FromString(answer)
 
@@ -262,10 +274,10 @@ def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | Non
 
     Raises ``QuorumsealError`` if the invitation has been used or has expired.
     """
-    address = invitation.address
-    organization = invitation.organization
     budget = CoordinatorTimeBudget(COMMAND_SECONDS)
-    transport = connect(address, certificate_pem, organization, invitation.key, allowance=budget)
+    transport = connect(
+        invitation.address, certificate_pem, invitation.organization, invitation.key, allowance=budget
+    )
     with closing(transport) as connection:
         return connection.needs_signing_key()
 
@@ -287,6 +299,7 @@ def start_for_job(
     with closing(GrpcTransport(channels)) as connection:
         answer = connection._call(request, wire.RequestReleaseForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001
         require(answer.upload_token.isascii() and answer.upload_token.isprintable(), "coordinator.response")
+
         if answer.upload_token and files:
             uploader = GrpcTransport(channels.for_transfers(answer.upload_token))
             upload_release(uploader, answer.request_digest, files)
@@ -301,14 +314,17 @@ def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:
     """
     if not fingerprint:
         return None
+
     error = QuorumsealError("coordinator.unreachable", address=address_list, cause="closed")
     addresses = read_addresses(address_list)
+    seconds_per_address = min(CALL_SECONDS, COMMAND_SECONDS / len(addresses))
     for address in addresses:
-        certificate = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
-        if certificate is not None and certificate_fingerprint(certificate) == fingerprint:
+        certificate = _find_certificate(address, seconds_per_address)
+        if certificate is None:
+            continue
+        if certificate_fingerprint(certificate) == fingerprint:
             return certificate
-        if certificate is not None:
-            error = QuorumsealError("coordinator.other_certificate", address=address)
+        error = QuorumsealError("coordinator.other_certificate", address=address)
     raise error
 
 
@@ -321,6 +337,7 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE  # The caller compares the certificate with the expected fingerprint.
     context.set_alpn_protocols(["h2"])
+
     ends_at = time.monotonic() + seconds
     while (seconds := ends_at - time.monotonic()) > 0:
         try:
@@ -328,7 +345,8 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
                 socket.create_connection((host.strip("[]"), int(port)), timeout=seconds) as plain,
                 context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
             ):
-                return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()
+                der = wrapped.getpeercert(binary_form=True) or b""
+                return ssl.DER_cert_to_PEM_cert(der).encode()
         except (ssl.SSLEOFError, ConnectionResetError, BrokenPipeError):
             # During a flood, the coordinator drops connections that have not authenticated.
             time.sleep(random.uniform(0.1, 0.5))  # noqa: S311 - retry jitter is not security-sensitive

@@ -58,19 +58,24 @@ class Invitation(Frozen):
 def read_invitation(text: str) -> Invitation:
     """Parse an invitation in canonical form. Errors never quote the text, because it contains a secret."""
     line = text.strip()
-    if found := _LINE.fullmatch(line):
-        name, organization, address, secret = found.groups()
-        with suppress(ValueError, QuorumsealError):
-            data = urlsafe_b64decode(secret + "=" * (-len(secret) % 4))
-            invitation = Invitation(
-                name=check_name(name),
-                organization=check_name(organization),
-                address=",".join(read_addresses(address)),
-                code=data[:CODE_BYTES],
-                fingerprint=data[CODE_BYTES:],
-            )
-            if len(data) in (CODE_BYTES, CODE_BYTES + FINGERPRINT_BYTES) and str(invitation) == line:
-                return invitation
+    parts = _LINE.fullmatch(line)
+    if not parts:
+        raise QuorumsealError("invitation.malformed")
+
+    name, organization, address, secret = parts.groups()
+    padding = "=" * (-len(secret) % 4)
+    with suppress(ValueError, QuorumsealError):
+        data = urlsafe_b64decode(secret + padding)
+        invitation = Invitation(
+            name=check_name(name),
+            organization=check_name(organization),
+            address=",".join(read_addresses(address)),
+            code=data[:CODE_BYTES],
+            fingerprint=data[CODE_BYTES:],
+        )
+        has_valid_length = len(data) in (CODE_BYTES, CODE_BYTES + FINGERPRINT_BYTES)
+        if has_valid_length and str(invitation) == line:
+            return invitation
     raise QuorumsealError("invitation.malformed")
 
 
@@ -93,4 +98,7 @@ def certificate_fingerprint(certificate_pem: bytes) -> bytes:
 
 
 def _is_address(text: str) -> bool:
-    return re.fullmatch(_ADDRESS, text) is not None and int(text.rpartition(":")[2]) < 1 << 16
+    if not re.fullmatch(_ADDRESS, text):
+        return False
+    port = int(text.rpartition(":")[2])
+    return port < 1 << 16

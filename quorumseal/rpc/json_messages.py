@@ -14,6 +14,6 @@ _Object = TypeVar("_Object", bound=JsonObject)
 def read_object(data: bytes, kind: type[_Object]) -> _Object:
     """Parse JSON as an instance of ``kind``, rejecting any unknown field."""
     fields = FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES))
-    found = kind.read(fields)
+    parsed = kind.read(fields)
     fields.require_all_read()
-    return found
+    return parsed

@@ -87,6 +87,7 @@ class ChannelPool:
         self._organization = organization
         self._key = key
         self._retry_seconds = retry_seconds
+
         _use_one_heap()
         self._channels = [_open_channel(target, certificate_pem) for target in read_addresses(address)]
         self.time_budget = time_budget
@@ -118,13 +119,24 @@ class ChannelPool:
                 else:
                     self._current = index
                     return answer
+
+            if set(causes) == {"slow"}:
+                break
+
             # The retry period starts at the first failure, because detecting a dead server takes some time.
-            retry_deadline = retry_deadline or time.monotonic() + self._retry_seconds
+            if not retry_deadline:
+                retry_deadline = time.monotonic() + self._retry_seconds
             pause = min(2 * pause, _MAX_PAUSE_SECONDS)
             delay = pause * random.uniform(0.5, 1)  # noqa: S311 - retry jitter is not security-sensitive
-            all_are_slow = set(causes) == {"slow"}
-            if all_are_slow or time.monotonic() + delay > retry_deadline or self._closed.wait(delay):
-                raise self.unreachable(min(causes, key=lambda cause: cause == "coordinator.standby"))
+            if time.monotonic() + delay > retry_deadline:
+                break
+            was_closed = self._closed.wait(delay)
+            if was_closed:
+                break
+
+        # A standby's refusal is normal, so any other cause explains more.
+        other_causes = [cause for cause in causes if cause != "coordinator.standby"]
+        raise self.unreachable(other_causes[0] if other_causes else "coordinator.standby")
 
     def for_transfers(self, ticket: str = "") -> "ChannelPool":
         """Return a view of this pool without its time budget, which authenticates with a ticket if given.
@@ -132,7 +144,8 @@ class ChannelPool:
         A large file takes longer than any command's budget. Each chunk still has its own timeout.
         """
         view = copy(self)
-        view.time_budget, view._key = CoordinatorTimeBudget(), ticket or self._key  # noqa: SLF001
+        view.time_budget = CoordinatorTimeBudget()
+        view._key = ticket or self._key  # noqa: SLF001
         return view
 
     def unreachable(self, cause: str) -> QuorumsealError:
@@ -145,8 +158,10 @@ class ChannelPool:
             channel.close()
 
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
-        if (seconds := min(seconds, self.time_budget.seconds_left)) <= 0:
+        seconds = min(seconds, self.time_budget.seconds_left)
+        if seconds <= 0:
             raise self.unreachable("slow")
+
         metadata = ((AUTH_HEADER, self._fresh_header()), (VERSION_HEADER, VERSION))
         try:
             call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/{method}")
@@ -159,10 +174,12 @@ class ChannelPool:
     def _fresh_header(self) -> str:
         if isinstance(self._key, str):
             return self._key
+
         at = datetime.now(UTC)
         token = self._token
         if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWAL_INTERVAL:
-            self._token = token = AuthToken.make(self._organization, self._key, at=at)
+            token = AuthToken.make(self._organization, self._key, at=at)
+            self._token = token
         return str(token)
 
 
@@ -171,7 +188,10 @@ def _read_error(error: grpc.RpcError) -> Exception:
     for name, value in trailers:
         if name == ERROR_TRAILER:
             failure = read_error(value)
-            return _NoAnswerError(failure.code) if failure.code in RETRYABLE_CODES | HALTED_CODES else failure
+            if failure.code in RETRYABLE_CODES | HALTED_CODES:
+                return _NoAnswerError(failure.code)
+            return failure
+
     details = error.details() or ""
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return _NoAnswerError("slow")
@@ -179,7 +199,11 @@ def _read_error(error: grpc.RpcError) -> Exception:
         return CoordinatorError("message.unknown_field")
     if error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and "larger than max" in details:
         return CoordinatorError("limit.size")
-    return _NoAnswerError(next((cause for phrase, cause in _CAUSES.items() if phrase in details), "broken"))
+
+    for phrase, cause in _CAUSES.items():
+        if phrase in details:
+            return _NoAnswerError(cause)
+    return _NoAnswerError("broken")
 
 
 def _use_one_heap() -> None:
@@ -195,9 +219,12 @@ def _use_one_heap() -> None:
 def _open_channel(address: str, certificate_pem: bytes | None) -> grpc.Channel:
     """Create a TLS channel that trusts ``certificate_pem``, or the system's authorities if it is None."""
     options: list[tuple[str, int | str]] = list(_OPTIONS)
-    if certificate_pem is not None:
+    if certificate_pem is None:
+        roots = _system_authorities()
+    else:
+        roots = certificate_pem
         options.append(("grpc.ssl_target_name_override", SERVER_NAME))
-    roots = _system_authorities() if certificate_pem is None else certificate_pem
+
     if roots == b"":  # Given an empty value, gRPC would silently trust its built-in authorities.
         raise QuorumsealError("settings.unusable", cause="certificate")
     return grpc.secure_channel(f"dns:///{address}", grpc.ssl_channel_credentials(roots), options)
@@ -210,5 +237,8 @@ def _system_authorities() -> bytes | None:
     paths = ssl.get_default_verify_paths()
     if paths.cafile is not None:
         return Path(paths.cafile).read_bytes()
-    files = () if paths.capath is None else sorted(Path(paths.capath).glob("*.[0-9]"))
+    if paths.capath is None:
+        return None
+
+    files = sorted(Path(paths.capath).glob("*.[0-9]"))
     return b"".join(file.read_bytes() for file in files) or None

@@ -78,11 +78,14 @@ def check_split_view_proof(
 
     Raises ``QuorumsealError`` unless the checkpoints conflict and are each signed by one of ``keys``.
     """
-    smaller, larger = (open_checkpoint(note, origin, keys) for note in (proof.smaller, proof.larger))
+    smaller = open_checkpoint(proof.smaller, origin, keys)
+    larger = open_checkpoint(proof.larger, origin, keys)
+
     with suppress(ValueError):
         past = Frontier(smaller.size, proof.frontier)
         whole, _ = past.extend(proof.leaves)
-        if (whole.size, whole.root()) == (larger.size, larger.root) and past.root() != smaller.root:
+        leads_to_larger = whole.size == larger.size and whole.root() == larger.root
+        if leads_to_larger and past.root() != smaller.root:
             return smaller, larger
     raise ProofError("the proof does not show that these checkpoints contradict each other")
 
@@ -109,6 +112,7 @@ def read_transfer_file(path: str) -> Iterator[Item]:
             reason = f"{shell_quote(path)} is not a transfer file or log export that this version can read"
             next_step = 'Specify a file that was written with --out or with "quorumseal fetch --log".'
             raise UserFacingError("transfer.unreadable", reason, next_step, cause="format")
+
         while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
             try:
                 fields = FieldReader(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
@@ -117,6 +121,7 @@ def read_transfer_file(path: str) -> Iterator[Item]:
             except (QuorumsealError, ValueError):
                 raise _damaged(path) from None
             yield item
+
         if file.read(1):
             raise _damaged(path)
 
@@ -129,8 +134,11 @@ def _damaged(path: str) -> UserFacingError:
 
 def _write_item(item: Item) -> dict[str, JsonValue]:
     if isinstance(item, SignedItem):
-        return {"item": "enrollment" if item.is_enrollment else "statement", **item.envelope.to_json()}
-    return {"item": next(name for name, kind in _KINDS.items() if isinstance(item, kind)), **item.to_json()}
+        name = "enrollment" if item.is_enrollment else "statement"
+        return {"item": name, **item.envelope.to_json()}
+
+    name = next(name for name, kind in _KINDS.items() if isinstance(item, kind))
+    return {"item": name, **item.to_json()}
 
 
 def _read_item(fields: FieldReader) -> Item:

@@ -78,11 +78,12 @@ def split_into_pages(
     for data in entries:
         if size > _FULL_PAGE_BYTES:
             yield LogPage(origin=origin, start=start, entries=tuple(page), is_last=False)
-            start = start + len(page)
+            start += len(page)
             page = []
             size = 0
         page.append(data)
         size += len(data)
+
     yield LogPage(origin=origin, start=start, entries=tuple(page), checkpoint=checkpoint, is_last=is_last)
 
 
@@ -208,14 +209,17 @@ class CoordinatorTimeBudget:
     @property
     def seconds_left(self) -> float:
         since = self._since
-        return self._seconds - (0 if since is None else time.monotonic() - since)
+        if since is None:
+            return self._seconds
+        return self._seconds - (time.monotonic() - since)
 
     def add(self, seconds: float) -> None:
         """Extend the budget, forgiving any overrun.
 
         Call this only for data that the client sends, so that the coordinator cannot extend its own budget.
         """
-        self._seconds += seconds - min(self.seconds_left, 0)
+        overrun = max(-self.seconds_left, 0)
+        self._seconds += seconds + overrun
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -223,8 +227,11 @@ class CoordinatorTimeBudget:
         if self._since is not None:
             yield
             return
-        self._since = began = time.monotonic()
+
+        began = time.monotonic()
+        self._since = began
         try:
             yield
         finally:
-            self._since, self._seconds = None, self._seconds - (time.monotonic() - began)
+            self._since = None
+            self._seconds -= time.monotonic() - began
