@@ -56,7 +56,9 @@ def resolve_source(text: str, directory: Path) -> str:
         return SSH_AGENT + text.removeprefix(SSH_AGENT)
     if text.startswith(SERVICES):
         address, _, file = text.partition("#")
-        return f"{address}#{directory.absolute() / os.path.expanduser(file)}" if file else text
+        if not file:
+            return text
+        return f"{address}#{directory.absolute() / os.path.expanduser(file)}"
     return str(directory.absolute() / os.path.expanduser(text.removesuffix(".pub")))
 
 
@@ -86,21 +88,27 @@ def _open_first_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
         return _require_in_agent(source.removeprefix(SSH_AGENT), "ssh-add")
     if source.startswith(SERVICES):
         return KmsKey(source)
+
     file = read_key_file(source)
     if not file.public.is_plain:
         return _require_in_agent(file.public.ssh_fingerprint, f"ssh-add {shell_quote(source)}")
-    # The file can sign alone, so another user who impersonates the ssh-agent must not be able to stop a veto.
-    with suppress(UserFacingError):
-        if file.is_openssh and file.is_encrypted and (key := _find_in_agent(file.public.ssh_fingerprint)):
-            return key
+
+    if file.is_openssh and file.is_encrypted:
+        # The file can sign alone, so another user who impersonates the ssh-agent must not be able to stop
+        # a veto.
+        with suppress(UserFacingError):
+            if key := _find_in_agent(file.public.ssh_fingerprint):
+                return key
     return file.open(passphrase)
 
 
 def unlock_key(source: str, passphrase_file: Path | None) -> PrivateKey:
     """Open a key with the passphrase in ``passphrase_file``, or else prompt the user up to three times."""
     if passphrase_file is not None:
-        return open_key(source, lambda: read_secret(str(passphrase_file)).split(b"\n")[0].removesuffix(b"\r"))
-    prompt = f"Enter the passphrase for {shell_quote(split_source(source)[0])}: "
+        return open_key(source, partial(_read_passphrase_file, passphrase_file))
+
+    first_source, _ = split_source(source)
+    prompt = f"Enter the passphrase for {shell_quote(first_source)}: "
     for _ in range(_MAX_PASSPHRASE_TRIES - 1):
         try:
             return open_key(source, partial(read_passphrase, None, prompt))
@@ -109,6 +117,11 @@ def unlock_key(source: str, passphrase_file: Path | None) -> PrivateKey:
                 raise
         prompt = "Incorrect passphrase. Try again: "
     return open_key(source, partial(read_passphrase, None, prompt))
+
+
+def _read_passphrase_file(file: Path) -> bytes:
+    first_line = read_secret(str(file)).split(b"\n")[0]
+    return first_line.removesuffix(b"\r")
 
 
 def open_unencrypted_key(path: Path) -> PrivateKey:
@@ -126,8 +139,11 @@ def read_public_key(source: str) -> PublicKey:
     first, second = split_source(source)
     if first.startswith(SERVICES):
         public = read_kms_public_key(first)
+    elif first.startswith(SSH_AGENT):
+        public = open_key(first, passphrase=lambda: b"").public
     else:
-        public = (open_key(first, bytes) if first.startswith(SSH_AGENT) else read_key_file(first)).public
+        public = read_key_file(first).public
+
     return public if second is None else replace(public, mldsa44=second.digest)
 
 
@@ -147,9 +163,11 @@ def add_second_key(source: str, directory: Path) -> str:
     public = read_public_key(source)
     if public.is_hybrid:
         return source
+
     # The name depends on the source too, so that a retry with a corrected source does not reuse a wrong one.
     first = source.removeprefix(f"{directory}{os.sep}")
-    path = str(directory / (sha256(public.spki + os.fsencode(first)).hexdigest()[:12] + SECOND_KEY_SUFFIX))
+    stem = sha256(public.spki + os.fsencode(first)).hexdigest()[:12]
+    path = str(directory / (stem + SECOND_KEY_SUFFIX))
     if not os.path.lexists(path):
         write_second_key_file(path, first, _new_second_key())
     return path

@@ -72,12 +72,17 @@ class KmsKey:
     def sign(self, message: bytes) -> bytes:
         """Have the service sign a message, and verify the signature against the expected public key."""
         with self._lock:
-            kind, _, answer = self._request_signature(message).decode(errors="replace").strip().partition(" ")
+            response = self._request_signature(message)
+
+        kind, _, answer = response.decode(errors="replace").strip().partition(" ")
         if kind != "signature":
             raise self._explain(answer if kind == "error" else "no answer")
+
         with suppress(BadSignatureError, ValueError):
-            self.public.verify(signature := bytes.fromhex(answer), message)
+            signature = bytes.fromhex(answer)
+            self.public.verify(signature, message)
             return signature
+
         reason = f"The signature from {shell_quote(self._uri)} does not match {shell_quote(self._file)}"
         next_step = "Check the key's name and version. If they are correct, find out who replaced the key."
         raise UserFacingError("key.kms", reason, next_step, cause="replaced")
@@ -89,6 +94,7 @@ class KmsKey:
             command = [sys.executable, "-P", "-m", "quorumseal.keys.kms_worker", self._uri]
             self._child = Popen([*command, self.public.to_pem()], stdin=PIPE, stdout=PIPE, stderr=DEVNULL)  # noqa: S603 - runs our own module
             self._stop = weakref.finalize(self, _stop_child, self._child)
+
         requests = self._child.stdin
         responses = self._child.stdout
         line = b""
@@ -97,7 +103,9 @@ class KmsKey:
                 requests.write(message.hex().encode() + b"\n")
                 requests.flush()
                 is_ready = any(select.select([responses], [], [], MAX_ANSWER_SECONDS))
-                line = responses.readline(_MAX_BYTES) if is_ready else b"error Stalled"
+                if not is_ready:
+                    return b"error Stalled"
+                line = responses.readline(_MAX_BYTES)
         except OSError:
             pass  # The child process has exited. The caller reports the empty response as an error.
         finally:
@@ -112,9 +120,12 @@ class KmsKey:
         if error in ("ModuleNotFoundError", "UnsupportedLibraryError"):
             extra = "vault" if service == "hv" else service
             return missing_library_error(f"The key {key}", f"securesystemslib[{extra}]")
-        matches = (message for pattern, *message in _FAILURES if re.search(pattern, error))
-        problem, next_step = next(matches, (f"did not sign: {visible(error)}", _DIAGNOSE))
-        return UserFacingError("key.kms", f"The key management service for {key} {problem}", next_step)
+
+        subject = f"The key management service for {key}"
+        for pattern, problem, next_step in _FAILURES:
+            if re.search(pattern, error):
+                return UserFacingError("key.kms", f"{subject} {problem}", next_step)
+        return UserFacingError("key.kms", f"{subject} did not sign: {visible(error)}", _DIAGNOSE)
 
 
 def read_kms_public_key(source: str) -> PublicKey:
@@ -125,13 +136,13 @@ def read_kms_public_key(source: str) -> PublicKey:
             'A KMS key must be given as its URI (including a version for Vault), "#", and its public key file'
         )
         raise UserFacingError("usage.arguments", reason, "Use the form hv:release/1#release-1.pem.")
+
     try:
         return PublicKey.from_pem(read_bytes(file, _MAX_BYTES))
     except InvalidKeyError:
         reason = f"{shell_quote(file)} does not contain an Ed25519 or P-256 public key in PEM format"
-        raise UserFacingError(
-            "key.unusable", reason, "Create a P-256 key, and export its public key."
-        ) from None
+        next_step = "Create a P-256 key, and export its public key."
+        raise UserFacingError("key.unusable", reason, next_step) from None
 
 
 def _stop_child(child: Popen[bytes]) -> None:

@@ -23,18 +23,23 @@ def sign(address: str, public: PublicKey, message: bytes) -> str:
         key = SSlibKey(public.id, "ed25519", "ed25519", {"public": public.raw.hex()})
     else:
         key = SSlibKey(public.id, "ecdsa", "ecdsa-sha2-nistp256", {"public": public.to_pem().decode()})
-    return Signer.from_priv_key_uri(address, key).sign(message).signature
+
+    signer = Signer.from_priv_key_uri(address, key)
+    return signer.sign(message).signature
 
 
 def serve(address: str, pem: str) -> None:
     """Read hex-encoded messages from standard input, and write a signature or an error name for each line."""
     with suppress(ValueError, OSError):  # If the process already has a lower limit, that limit remains.
         resource.setrlimit(resource.RLIMIT_DATA, (_MAX_MEMORY_BYTES, _MAX_MEMORY_BYTES))
+
     for line in sys.stdin:
         try:
-            answer = f"signature {sign(address, PublicKey.from_pem(pem), bytes.fromhex(line))}"
+            signature = sign(address, PublicKey.from_pem(pem), bytes.fromhex(line))
+            answer = f"signature {signature}"
         except Exception as error:  # Each client library has its own exception types.
-            answer = f"error {type(error).__name__} {getattr(error, 'status_code', None) or ''}"
+            status_code = getattr(error, "status_code", None) or ""
+            answer = f"error {type(error).__name__} {status_code}"
         sys.stdout.write(answer + "\n")
         sys.stdout.flush()
 
