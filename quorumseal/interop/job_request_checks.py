@@ -54,11 +54,13 @@ def check_job(
     exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.escalates
     if request.signer != job.machine or exceeds_token:
         raise _error("The request contains more than a CI job is allowed to request")
+
     if TOKEN_FILE not in evidence:
         raise _error("The job's token is missing")
     # Otherwise, the coordinator could add a report to the request and show it to only some approvers.
     if len(evidence) != len(notes.evidence):
         raise _error("Evidence is missing, so the token cannot be compared with it")
+
     params = JobRequestParams(
         organization=organization,
         product=request.product,
@@ -71,6 +73,7 @@ def check_job(
     # Without this check, the person who pushed could approve their own release.
     if push.person != request.on_behalf_of:
         raise _error(f"The token belongs to {push.person}, but the request names {request.on_behalf_of}")
+
     # GitLab's token names the person who last ran the job, who may not be the person who pushed the tag.
     verb = "pushed" if job.provider == "github" else "ran the job for"
     event = f"{push.person} {verb} v{request.version}, and the job requested these files for this commit"
@@ -82,11 +85,15 @@ def check_job(
 def _issuer_text(job: TrustedCiJob) -> str:
     """Name the repository's host only for its own issuer, because the administrators can list any issuer."""
     # The path matters, because anybody can publish files under some paths of a host such as gitlab.com.
-    is_own = job.issuer in (f"https://{job.host}", f"https://{job.host}/_services/token")
-    host = urlsplit(job.issuer).hostname
-    is_github = (job.host, host) == ("github.com", "token.actions.githubusercontent.com")
+    is_hosts_issuer = job.issuer in (f"https://{job.host}", f"https://{job.host}/_services/token")
+    issuer_host = urlsplit(job.issuer).hostname
+    is_github = job.host == "github.com" and issuer_host == "token.actions.githubusercontent.com"
     # An issuer on this computer is a test double, which the administrators do not control.
-    return job.host if is_own or is_github or host == "127.0.0.1" else f"{job.issuer} (not {job.host})"
+    is_test_double = issuer_host == "127.0.0.1"
+
+    if is_hosts_issuer or is_github or is_test_double:
+        return job.host
+    return f"{job.issuer} (not {job.host})"
 
 
 def _error(reason: str) -> UserFacingError:

@@ -117,37 +117,50 @@ def open_token(
     The coordinator calls this function first, so that it never parses an unauthenticated caller's request.
     """
     job = find_job(settings, product)
-    repository, event, ref, workflow, account = _CLAIMS[job.provider]
+    repository_claim, event_claim, ref_claim, workflow_claim, account_claim = _CLAIMS[job.provider]
     tag = f"refs/tags/v{version}"
     directory = f"{job.repository}/" if job.provider == "gitlab" else job.repository.partition("/")[2]
+    workflow_ref = f"{directory}/{job.workflow}@{tag}"
     expected_claims = (
         ("iss", job.issuer, "is from a different issuer than the one in the policy"),
-        (repository, job.repository_id, "is from a different repository than the one in the policy"),
-        (event, "push", "is from a job that was not triggered by a push"),
-        (ref, tag, f"is not for the tag v{version}"),
-        (workflow, f"{directory}/{job.workflow}@{tag}", f"is from a workflow other than {job.workflow}"),
+        (repository_claim, job.repository_id, "is from a different repository than the one in the policy"),
+        (event_claim, "push", "is from a job that was not triggered by a push"),
+        (ref_claim, tag, f"is not for the tag v{version}"),
+        (workflow_claim, workflow_ref, f"is from a workflow other than {job.workflow}"),
     )
+
     try:
         claims = _open_claims(token, keys)
         for name, value, problem in expected_claims:
             if claims.value(name) != value:
                 raise _error(name, f"The token {problem}")
-        start = max(claims.integer("iat"), claims.integer("nbf") if "nbf" in claims else 0)
-        skew = MAX_CLOCK_SKEW.total_seconds()
-        if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
-            raise _error("exp", "The token was not valid at the time of the request", "Run the job again.")
-        number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
+        _check_validity_period(claims, at)
+        account_id = claims.text(account_claim)
+        commit = claims.text("sha")
+        audience = claims.text("aud")
     except (FormatError, PyJWTError, ValueError):
         raise _error("form", f"This is not a valid job token from {job.host}") from None
+
     if not audience.startswith(f"quorumseal:{organization}:"):
         raise _error("organization", f"The token was not issued for the organization {organization}")
-    if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
+    if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{account_id} {commit}"):
         raise _error("form", "The token has an invalid account ID or commit hash")
-    for ci_account in settings.accounts or ():
-        if (ci_account.host, ci_account.number) == (job.host, number):
-            return VerifiedTagPush(person=ci_account.name, commit=commit, audience=audience)
-    reason = f"The token is for account {number} at {job.host}, which is not listed in the policy"
+
+    for account in settings.accounts or ():
+        if account.host == job.host and account.number == account_id:
+            return VerifiedTagPush(person=account.name, commit=commit, audience=audience)
+    reason = f"The token is for account {account_id} at {job.host}, which is not listed in the policy"
     raise _error("account", reason)
+
+
+def _check_validity_period(claims: FieldReader, at: datetime) -> None:
+    issued_at = claims.integer("iat")
+    not_before = claims.integer("nbf") if "nbf" in claims else 0
+    start = max(issued_at, not_before)
+
+    skew = MAX_CLOCK_SKEW.total_seconds()
+    if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
+        raise _error("exp", "The token was not valid at the time of the request", "Run the job again.")
 
 
 def fetch_keys(issuer: str) -> IssuerKeys:
@@ -166,8 +179,8 @@ def fetch_keys(issuer: str) -> IssuerKeys:
 
     try:
         configuration = fetch_json(f"{issuer}/.well-known/openid-configuration")
-        listed = fetch_json(configuration.text("jwks_uri")).objects("keys")
-        return {fields.text("kid"): _read_key(fields) for fields in listed if fields.text("kty") == "RSA"}
+        keys = fetch_json(configuration.text("jwks_uri")).objects("keys")
+        return {key.text("kid"): _read_key(key) for key in keys if key.text("kty") == "RSA"}
     except (HttpRequestError, FormatError, PyJWTError, ValueError) as error:
         cause = error if isinstance(error, HttpRequestError) else "the response is not a list of keys"
         reason = f"The keys of {issuer} cannot be fetched: {cause}"
@@ -186,16 +199,20 @@ def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
     so a token can only select one of the issuer's keys. The header and the claims go through our strict JSON
     parser, because PyJWT accepts duplicate keys.
     """
-    if not (parts := _TOKEN.fullmatch(token)):
+    parts = _TOKEN.fullmatch(token)
+    if not parts:
         raise FormatError("expected three parts")
+
     header = FieldReader(read_json(base64url_decode(parts[1])))
     header.require_constant("alg", "RS256")
     if "crit" in header:
         raise FormatError("the crit header is not supported")
-    if (key := keys.get(header.text("kid"))) is None:
-        raise _error(
-            "kid", "The issuer does not list, or no longer lists, the token's key", "Run the job again."
-        )
+
+    key = keys.get(header.text("kid"))
+    if key is None:
+        reason = "The issuer does not list, or no longer lists, the token's key"
+        raise _error("kid", reason, "Run the job again.")
+
     try:
         payload = _JWS.decode(token, key, algorithms=["RS256"])
     except InvalidSignatureError:

@@ -55,10 +55,12 @@ def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, extra_subpacket
     fingerprint = _fingerprint(key.public)
     issuer = _subpacket(16, fingerprint[-8:]) + _subpacket(33, b"\4" + fingerprint)
     subpackets = _subpacket(2, at) + issuer + extra_subpackets
+
     algorithm = _ALGORITHMS[key.public.scheme][0]
     head = bytes([4, kind, algorithm, _SHA256]) + len(subpackets).to_bytes(2) + subpackets
     signed = message + head + b"\4\xff" + len(head).to_bytes(4)
     digest = hashlib.sha256(signed).digest()
+
     if key.public.scheme is Scheme.ED25519:  # Ed25519 signs the digest. ECDSA hashes the message itself.
         signature = key.sign(digest)
         numbers = signature[:32], signature[32:]
@@ -107,5 +109,7 @@ def _crc24(data: bytes) -> int:
     for byte in data:
         crc ^= byte << 16
         for _ in range(8):
-            crc = crc << 1 ^ (0x1864CFB if crc & 0x800000 else 0)
+            crc <<= 1
+            if crc & 0x1000000:
+                crc ^= 0x1864CFB
     return crc
