@@ -27,6 +27,7 @@ def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
     path = url
     while (decoded := unquote(path)) != path:  # Some servers decode a URL more than once.
         path = decoded
+
     # URL parsers remove tabs, so two dots with a tab between them would later become "..".
     if ".." in path or "\\" in path or not url.isprintable():
         return False
@@ -48,6 +49,7 @@ def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> 
     is_https = urlsplit(url).scheme == "https"
     if not is_configured and not is_https:
         raise HttpRequestError("the URL does not use HTTPS")
+
     if address is None:
         return
     if not is_https and not _read_ip_address(address).is_loopback:

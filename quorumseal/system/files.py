@@ -34,8 +34,12 @@ def read_bytes(path: str, max_bytes: int) -> bytes:
         size = min(os.fstat(file.fileno()).st_size, max_bytes)  # Allocating max_bytes every time is slow.
         data = file.read(size + 1)
         # Some file systems report too small a size. Stopping there could silently truncate a passphrase.
-        while size < len(data) <= max_bytes and (more := file.read(max_bytes + 1 - len(data))):
+        while size < len(data) <= max_bytes:
+            more = file.read(max_bytes + 1 - len(data))
+            if not more:
+                break
             data += more
+
     if len(data) > max_bytes:
         raise FormatError(f"it has more than {max_bytes:,} bytes")
     return data
@@ -44,8 +48,12 @@ def read_bytes(path: str, max_bytes: int) -> bytes:
 @contextmanager
 def open_regular_file(path: str, *, follow_link: bool = True) -> Iterator[FileIO]:
     """Open a regular file for reading. A named pipe could block forever, and a device may never end."""
+    flags = os.O_RDONLY | _NONBLOCK | _BINARY
+    if not follow_link:
+        flags |= _NOFOLLOW
+
     with reading(path):
-        descriptor = os.open(path, os.O_RDONLY | _NONBLOCK | _BINARY | (0 if follow_link else _NOFOLLOW))
+        descriptor = os.open(path, flags)
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             os.close(descriptor)
             raise not_regular_file_error(path)
@@ -77,9 +85,8 @@ def check_usable_names(names: Sequence[str]) -> None:
         try:
             check_names(names)
         except QuorumsealError as error:
-            reason = (
-                f"The file name {quote_untrusted_name(str(error.facts['name']))} cannot be used on Windows"
-            )
+            name = quote_untrusted_name(str(error.facts["name"]))
+            reason = f"The file name {name} cannot be used on Windows"
             next_step = "Notify the coordinator's operator, or run the command on Linux."
             raise UserFacingError("file.name", reason, next_step) from None
 
@@ -101,9 +108,8 @@ def write_private_file(path: str, *, replace: bool) -> AbstractContextManager[Bi
 
     If ``replace`` is false and the file already exists, leaving the context raises a ``UserFacingError``.
     """
-    return _writing_atomically(
-        path, install_replacing if replace else install_new, opener=create_private_file
-    )
+    install = install_replacing if replace else install_new
+    return _writing_atomically(path, install, opener=create_private_file)
 
 
 @contextmanager
@@ -119,15 +125,19 @@ def _writing_atomically(
                 file.flush()
                 os.fsync(file.fileno())
             install(draft, path)
-        with suppress(OSError):  # Some file systems cannot sync a directory.
-            directory = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
-            try:
-                os.fsync(directory)
-            finally:
-                os.close(directory)
+        _sync_directory(os.path.dirname(path) or ".")
     finally:
         with suppress(OSError):
             os.remove(draft)
+
+
+def _sync_directory(path: str) -> None:
+    with suppress(OSError):  # Some file systems cannot sync a directory.
+        directory = os.open(path, os.O_RDONLY)
+        try:
+            os.fsync(directory)
+        finally:
+            os.close(directory)
 
 
 def remove_file(path: str) -> None:

@@ -60,7 +60,8 @@ class HttpUrl(Frozen):
     def authority(self) -> str:
         """The value of the Host header: the host, followed by the port unless it is the default."""
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return host if self.port == _PORTS["https" if self.secure else "http"] else f"{host}:{self.port}"
+        default_port = _PORTS["https" if self.secure else "http"]
+        return host if self.port == default_port else f"{host}:{self.port}"
 
 
 def parse_http_url(text: str) -> HttpUrl:
@@ -70,6 +71,7 @@ def parse_http_url(text: str) -> HttpUrl:
         port = url.port
     except ValueError:
         raise _invalid_url("a URL") from None
+
     if url.scheme not in _PORTS:
         raise _invalid_url("http:// or https://")
     host = url.netloc.rpartition(":")[0] if port is not None else url.netloc
@@ -77,11 +79,15 @@ def parse_http_url(text: str) -> HttpUrl:
         raise _invalid_url("a host, and no user or password")
     if not _TARGET.fullmatch(text) or "#" in text:
         raise _invalid_url("ASCII without spaces and without a fragment")
+
+    target = url.path or "/"
+    if url.query:
+        target += f"?{url.query}"
     return HttpUrl(
         secure=url.scheme == "https",
         host=host.strip("[]"),
         port=port or _PORTS[url.scheme],
-        target=(url.path or "/") + (f"?{url.query}" if url.query else ""),
+        target=target,
     )
 
 
@@ -128,7 +134,9 @@ class HttpClient(Frozen):
             HttpRequestError: If the request fails or times out, or the body is larger than ``max_bytes``.
         """
         with self.open(method, url, headers, body) as (response, chunks):
-            return replace(response, body=_join_chunks(chunks, max_bytes)) if max_bytes else response
+            if not max_bytes:
+                return response
+            return replace(response, body=_join_chunks(chunks, max_bytes))
 
     @contextmanager
     def open(
@@ -148,9 +156,12 @@ class HttpClient(Frozen):
                 if response.length or time.monotonic() >= end:
                     raise HttpRequestError("the server sent an incomplete response")
 
-        if proxy := _find_proxy(url):
+        client = self
+        proxy = _find_proxy(url)
+        if proxy:
             self._check_behind_proxy(url)
-        client = replace(self, check_address=None) if proxy else self  # A proxy often has a private address.
+            client = replace(self, check_address=None)  # A proxy often has a private address.
+
         peer = proxy or url
         with client.open_socket(peer.host, peer.port, lambda: end) as connected, closing(connection):
             with _explaining_failure(lambda: end):
@@ -160,10 +171,12 @@ class HttpClient(Frozen):
                 if url.secure:
                     tls = self.tls or tls_context(None)
                     connection.sock = tls.wrap_socket(connected, server_hostname=url.host)
+
                 response = _send_request(connection, method, url, headers, body)
                 if time.monotonic() >= end:  # http.client treats headers that were cut off as complete.
                     response.close()
                     raise TimeoutError
+
             with closing(response):
                 received = {name.lower(): value for name, value in response.headers.items()}
                 head = HttpResponse(status=response.status, headers=received)
@@ -189,8 +202,12 @@ class HttpClient(Frozen):
         connected = self._connect(host, port)
         handle = connected.dup()  # Wrapping the original socket in TLS will detach its file descriptor.
 
+        def seconds_left() -> float:
+            deadline = end() if end else default_deadline
+            return deadline - time.monotonic()
+
         def shut_down_at_deadline() -> None:
-            while (remaining := (end() if end else default_deadline) - time.monotonic()) > 0:
+            while (remaining := seconds_left()) > 0:
                 if finished.wait(remaining):
                     return
             with suppress(OSError):
@@ -212,13 +229,15 @@ class HttpClient(Frozen):
         Resolving the name again would allow DNS rebinding, where the second answer is an unchecked address.
         """
         end = time.monotonic() + self.seconds
-        reason = "the host name could not be resolved"
         addresses = _resolve(host, self.seconds)
         if self.check_address is not None:
             for _, address in addresses:
                 self.check_address(address)
+
+        reason = "the host name could not be resolved"
         for family, address in addresses:
-            if (remaining := end - time.monotonic()) <= 0:
+            remaining = end - time.monotonic()
+            if remaining <= 0:
                 raise HttpRequestError(describe_network_error(TimeoutError()))
             try:
                 return _connect_to(family, address, port, remaining)
@@ -230,9 +249,11 @@ class HttpClient(Frozen):
         """Check a host's IP addresses if local DNS knows them. Some names are known only to the proxy."""
         if self.check_address is None:
             return
-        is_local = url.host.lower().rstrip(".").rpartition(".")[2] == "localhost"
+
+        top_level_domain = url.host.lower().rstrip(".").rpartition(".")[2]
+        host = "127.0.0.1" if top_level_domain == "localhost" else url.host
         seconds = min(self.seconds, _MAX_LOOKUP_SECONDS_BEHIND_PROXY)
-        for _, address in _resolve("127.0.0.1" if is_local else url.host, seconds):
+        for _, address in _resolve(host, seconds):
             self.check_address(address)
 
 
@@ -269,8 +290,10 @@ def fetch_chunks(url: str, *, seconds: float, same_origin: str | None = None) ->
             raise HttpRequestError("the URL is not http or https with a host and no user name") from None
         if same_origin is not None and url.split("/")[:3] != same_origin.split("/")[:3]:
             raise HttpRequestError("the server points to another server")
+
         with next_client().open("GET", address, _FETCH_HEADERS) as (response, chunks):
-            if response.status in REDIRECTS and (location := response.headers.get("location", "")):
+            location = response.headers.get("location", "")
+            if response.status in REDIRECTS and location:
                 continue
             if response.status != HTTPStatus.OK:
                 raise HttpRequestError(f"the server responded with HTTP status {response.status}")
@@ -306,11 +329,16 @@ class _Proxy(Frozen):
 
 
 def _find_proxy(address: HttpUrl) -> _Proxy | None:
-    proxy_url = getproxies().get("https") if address.secure else None
+    if not address.secure:
+        return None
+    proxy_url = getproxies().get("https")
     if not proxy_url or proxy_bypass(address.authority):
         return None
+
+    if "://" not in proxy_url:
+        proxy_url = f"http://{proxy_url}"
     with suppress(ValueError):
-        url = urlsplit(proxy_url if "://" in proxy_url else f"http://{proxy_url}")
+        url = urlsplit(proxy_url)
         if url.scheme == "http" and url.hostname:
             login = unquote(url.netloc.rpartition("@")[0])
             return _Proxy(host=url.hostname, port=url.port or _PORTS["http"], login=login)
@@ -324,14 +352,17 @@ def _tunnel(connected: socket.socket, url: HttpUrl, proxy: _Proxy) -> None:
     if proxy.login:
         lines.append(f"Proxy-Authorization: Basic {b64encode(proxy.login.encode()).decode()}")
     connected.sendall("\r\n".join([*lines, "", ""]).encode())
+
     head = b""
     while not head.endswith(b"\r\n\r\n"):
         byte = connected.recv(1)
         if not byte or len(head) > _MAX_HEAD_BYTES:
             raise HttpRequestError("the proxy sent an incomplete response")
         head += byte
+
     if re.match(rb"HTTP/1\.[01] 2\d\d", head) is None:
-        raise HttpRequestError(f"the proxy responded with HTTP status {head[9:12].decode('latin-1')!a}")
+        status = head[9:12].decode("latin-1")
+        raise HttpRequestError(f"the proxy responded with HTTP status {status!a}")
 
 
 def _resolve(host: str, seconds: float) -> list[tuple[int, str]]:

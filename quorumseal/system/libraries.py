@@ -83,9 +83,12 @@ def install_command(*arguments: str) -> str:
     with_pip = f"{python} -P -m pip install {quoted_arguments}"
     if _is_installed("pip"):
         return with_pip
-    if uv := which("uv", path=os.pathsep.join(_list_program_directories())):
+
+    search_path = os.pathsep.join(_list_program_directories())
+    if uv := which("uv", path=search_path):
         # Without --directory, a downloaded uv.toml in the current directory could choose the package index.
         return f"{shell_quote(uv)} pip install --directory / --python {python} {quoted_arguments}"
+
     # ensurepip starts another Python, to which it passes on -I but not -P.
     return f"{python} -I -m ensurepip && {with_pip}"
 

@@ -44,30 +44,30 @@ def reporting(reporter: ErrorReporter, service: str, about: str = "") -> Iterato
     except Exception as error:
         if isinstance(error, UserFacingError) and error.code == WAITING:
             # A traceback would keep a state of the log in memory for each waiting release.
-            if reporter.report(service, about, error.with_traceback(None)):
+            is_new = reporter.report(service, about, error.with_traceback(None))
+            if is_new:
                 logging.getLogger(service).info("%s: %s", about, error.reason)
             return
+
         subject = f"{service} for {about}" if about else service
-        if isinstance(error, UserFacingError):
-            reason = f"{subject}: {error.reason}"
-            next_step = error.next_step
-            command = error.command
-        elif isinstance(error, ModuleNotFoundError):
-            reason = f"{subject} cannot import {error.name}"
-            next_step = "Reinstall Quorumseal."
-            command = ""
-        else:
-            reason = f"{subject} has failed"
-            next_step = "See the application log for details."
-            command = ""
-        if reporter.report(
-            service, about, UserFacingError(SERVICE_FAILED, reason, next_step, command=command)
-        ):
+        reason, next_step, command = _explain_failure(subject, error)
+        failure = UserFacingError(SERVICE_FAILED, reason, next_step, command=command)
+        is_new = reporter.report(service, about, failure)
+        if is_new:
             is_expected = isinstance(error, UserFacingError)
             advice = f"{next_step} {command}".rstrip()
             logging.getLogger(service).error("%s. %s", reason, advice, exc_info=not is_expected)
     else:
         reporter.report(service, about, None)
+
+
+def _explain_failure(subject: str, error: Exception) -> tuple[str, str, str]:
+    """Return the reason, the next step, and the command, if any, that the operator sees for a failure."""
+    if isinstance(error, UserFacingError):
+        return f"{subject}: {error.reason}", error.next_step, error.command
+    if isinstance(error, ModuleNotFoundError):
+        return f"{subject} cannot import {error.name}", "Reinstall Quorumseal.", ""
+    return f"{subject} has failed", "See the application log for details.", ""
 
 
 def start_services(

@@ -75,6 +75,7 @@ def edit_settings(file: Path, changes: Mapping[str, object]) -> str:
     if file.exists():
         current = read_all_settings(file)
         document = tomlkit.parse(read_bytes(str(file), _MAX_SETTINGS_BYTES))
+
     for name, value in changes.items():
         if value is None:
             document.pop(name, None)
@@ -88,9 +89,11 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
             reason = describe_settings_error(str(file), f"[{name}] is not a known table")
-            rename = f"Rename the table to one of these, then restart: {', '.join(known)}."
-            fix = rename if known else "Remove the table."
-            raise UserFacingError("usage.settings", reason, fix)
+            if known:
+                next_step = f"Rename the table to one of these, then restart: {', '.join(known)}."
+            else:
+                next_step = "Remove the table."
+            raise UserFacingError("usage.settings", reason, next_step)
 
 
 def _settings_error(file: Path, error: FormatError) -> UserFacingError:
