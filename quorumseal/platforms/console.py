@@ -18,9 +18,17 @@ if sys.platform == "win32":
 
     def _find_console_mode(stream: TextIO) -> int | None:
         mode = DWORD()
-        return (
-            mode.value if ctypes.windll.kernel32.GetConsoleMode(_handle(stream), ctypes.byref(mode)) else None
-        )
+        is_console = ctypes.windll.kernel32.GetConsoleMode(_handle(stream), ctypes.byref(mode))
+        return mode.value if is_console else None
+
+    def _enable_escape_sequences(stream: TextIO) -> None:
+        mode = _find_console_mode(stream)
+        if mode is None:
+            return
+
+        is_enabled = ctypes.windll.kernel32.SetConsoleMode(_handle(stream), mode | _ESCAPE_SEQUENCES)
+        if not is_enabled:
+            os.environ["TERM"] = "dumb"  # An old console would print the codes of colors literally.
 
 
 def prepare_output() -> None:
@@ -28,13 +36,12 @@ def prepare_output() -> None:
     if sys.platform == "win32":
         for name in ("stdout", "stderr"):
             # A process that pythonw.exe runs has no streams.
-            setattr(sys, name, stream := getattr(sys, name) or open(os.devnull, "w"))  # noqa: SIM115
+            if not getattr(sys, name):
+                setattr(sys, name, open(os.devnull, "w"))  # noqa: SIM115
+            stream = getattr(sys, name)
             stream.reconfigure(encoding="utf-8", newline="\n", errors="backslashreplace")
-            mode = _find_console_mode(stream)
-            if mode is not None and not ctypes.windll.kernel32.SetConsoleMode(
-                _handle(stream), mode | _ESCAPE_SEQUENCES
-            ):
-                os.environ["TERM"] = "dumb"  # An old console would print the codes of colors literally.
+            _enable_escape_sequences(stream)
+
     # If the output's encoding lacks a symbol such as the check mark, print an escape instead of failing.
     sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[union-attr]
 

@@ -43,7 +43,9 @@ def find_file_fix(descriptor: int, quoted_path: str) -> str | None:
     if sys.platform == "win32":
         access = security.access_of_handle(msvcrt.get_osfhandle(descriptor))
         return find_fix(access, security.current_user(), quoted_path, is_directory=False)
-    return f"chmod 600 {quoted_path}" if os.fstat(descriptor).st_mode & 0o077 else None
+
+    is_exposed = os.fstat(descriptor).st_mode & 0o077
+    return f"chmod 600 {quoted_path}" if is_exposed else None
 
 
 def find_directory_fix(path: str, quoted_path: str) -> str | None:
@@ -52,10 +54,11 @@ def find_directory_fix(path: str, quoted_path: str) -> str | None:
     On Unix, that takes write access. On Windows, any access counts, because new files inherit it.
     """
     if sys.platform == "win32":
-        return find_fix(
-            security.access_of_path(path), security.current_user(), quoted_path, is_directory=True
-        )
-    return f"chmod 700 {quoted_path}" if os.stat(path).st_mode & (stat.S_IWGRP | stat.S_IWOTH) else None
+        access = security.access_of_path(path)
+        return find_fix(access, security.current_user(), quoted_path, is_directory=True)
+
+    others_can_write = os.stat(path).st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+    return f"chmod 700 {quoted_path}" if others_can_write else None
 
 
 def install_replacing(draft: str, path: str) -> None:
@@ -73,7 +76,10 @@ def install_replacing(draft: str, path: str) -> None:
 
 def install_new(draft: str, path: str) -> None:
     """Give a file the name ``path`` atomically, unless that exists. The caller removes the draft."""
-    (os.rename if sys.platform == "win32" else os.link)(draft, path)  # On Unix, a rename would overwrite.
+    if sys.platform == "win32":
+        os.rename(draft, path)
+    else:
+        os.link(draft, path)  # On Unix, a rename would overwrite.
 
 
 def is_link(path: str) -> bool:
@@ -93,23 +99,35 @@ def find_foreign_part(path: str, *, is_directory: bool = False, links_left: int 
     parent, name = os.path.split(path)
     if sys.platform == "win32" or os.geteuid() != 0 or parent == path:
         return None
-    if found := find_foreign_part(parent, is_directory=True, links_left=links_left):
-        return found
+
+    if foreign_part := find_foreign_part(parent, is_directory=True, links_left=links_left):
+        return foreign_part
     if not os.path.exists(parent):  # Only root can create the parent, but ".." would lead out of it again.
         return path if name == ".." else None
-    mode = os.stat(parent).st_mode
-    is_shared = mode & (stat.S_IWGRP | stat.S_IWOTH)  # An ACL entry on Linux also sets the group's bit.
+    return _find_foreign_entry(path, is_directory=is_directory, links_left=links_left)
+
+
+def _find_foreign_entry(path: str, *, is_directory: bool, links_left: int) -> str | None:
+    """Return what lets another user change the last part of a path, given that its parent belongs to root."""
+    parent = os.path.dirname(path)
+    parent_mode = os.stat(parent).st_mode
+    is_shared = parent_mode & (
+        stat.S_IWGRP | stat.S_IWOTH
+    )  # An ACL entry on Linux also sets the group's bit.
     try:
         status = os.lstat(path)  # A second look could find another file, so this one decides everything.
     except (FileNotFoundError, NotADirectoryError):
         return parent if is_shared else None
     except OSError:  # Even root cannot look into another user's FUSE mount.
         return path
-    if is_shared and not (mode & stat.S_ISVTX and is_directory and stat.S_ISDIR(status.st_mode)):
+
+    is_protected_by_sticky_bit = parent_mode & stat.S_ISVTX and is_directory and stat.S_ISDIR(status.st_mode)
+    if is_shared and not is_protected_by_sticky_bit:
         return parent
     # In a user namespace, the system's own directories have an owner that is not mapped to root.
     if status.st_uid not in (0, os.stat("/").st_uid):
         return path
+
     if stat.S_ISLNK(status.st_mode) and links_left:
         target = os.path.join(parent, os.readlink(path))
         return find_foreign_part(target, is_directory=is_directory, links_left=links_left - 1)

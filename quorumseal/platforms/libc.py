@@ -9,7 +9,8 @@ from typing import Final
 LIBC: Final = ctypes.CDLL("ucrtbase" if sys.platform == "win32" else None, use_errno=True)
 """The C library that Python has already loaded, so that no directory is searched for it."""
 
-_USAGE_WORDS, _FOOTPRINT_WORD = 12, 9  # The size of macOS's rusage_info_v0, and its ri_phys_footprint.
+_USAGE_WORDS = 12  # The size of macOS's rusage_info_v0.
+_FOOTPRINT_WORD = 9  # The position of its ri_phys_footprint.
 
 if sys.platform == "win32":
 

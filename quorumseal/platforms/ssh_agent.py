@@ -29,8 +29,11 @@ def connect_to_ssh_agent(seconds: float) -> Iterator[Connection]:
         from quorumseal.platforms.windows_pipe import NamedPipe
 
         # Any other value is ignored, because Git Bash sets the variable to a socket that only it can use.
-        is_local_pipe = (pipe := address.replace("/", "\\")).startswith("\\\\.\\pipe\\")
-        with closing(NamedPipe(pipe if is_local_pipe else r"\\.\pipe\openssh-ssh-agent", seconds)) as agent:
+        pipe = address.replace("/", "\\")
+        is_local_pipe = pipe.startswith("\\\\.\\pipe\\")
+        if not is_local_pipe:
+            pipe = r"\\.\pipe\openssh-ssh-agent"
+        with closing(NamedPipe(pipe, seconds)) as agent:
             yield agent
     else:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as agent:

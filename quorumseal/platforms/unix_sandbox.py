@@ -30,9 +30,19 @@ _POLL_SECONDS: Final = 0.02
 _MAX_TRIAL_SECONDS: Final = 30
 _TRIAL_MEMORY_BYTES: Final = 64 << 20
 _MAX_DESCRIPTORS: Final = 1 << 16
-_NO_NEW_PRIVILEGES, _SET_SECCOMP, _FILTER = 38, 22, 2  # prctl(2)
-_LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06  # bpf(4)
-_ALLOW, _DENY = 0x7FFF0000, 0x00050001  # A denied system call fails with EPERM.
+
+# These constants are from prctl(2).
+_NO_NEW_PRIVILEGES = 38
+_SET_SECCOMP = 22
+_FILTER = 2
+
+# These instructions are from bpf(4).
+_LOAD = 0x20
+_JUMP_IF_EQUAL = 0x15
+_RETURN = 0x06
+
+_ALLOW = 0x7FFF0000
+_DENY = 0x00050001  # A denied system call fails with EPERM.
 _ARCH_OFFSET = 4
 _CALL_OFFSET = 0
 _INSTRUCTION: Final = struct.Struct("HBBI")
@@ -63,8 +73,11 @@ def call_in_sandbox(
     needs_sandbox = can_set_up_sandbox()
 
     def sandboxed_work() -> bytes:
+        is_sandboxed = _enter_sandbox(memory_bytes, cpu_seconds)
         # If the trial succeeded, no finding reports a missing sandbox, so the work must not run without one.
-        return work() if _enter_sandbox(memory_bytes, cpu_seconds) or not needs_sandbox else b""
+        if needs_sandbox and not is_sandboxed:
+            return b""
+        return work()
 
     return _run_child(sandboxed_work, memory_bytes, until, reads, max_bytes)
 
@@ -74,9 +87,12 @@ def can_set_up_sandbox() -> bool:
     """Test the sandbox in a child process. The child reads no untrusted data, so its result is reliable."""
 
     def trial() -> bytes:
-        return b"y" if _enter_sandbox(_TRIAL_MEMORY_BYTES, 1) else b""
+        is_sandboxed = _enter_sandbox(_TRIAL_MEMORY_BYTES, cpu_seconds=1)
+        return b"y" if is_sandboxed else b""
 
-    return bool(_run_child(trial, _TRIAL_MEMORY_BYTES, time.monotonic() + _MAX_TRIAL_SECONDS, None, 1))
+    until = time.monotonic() + _MAX_TRIAL_SECONDS
+    answer = _run_child(trial, _TRIAL_MEMORY_BYTES, until, reads=None, max_bytes=1)
+    return bool(answer)
 
 
 def _run_child(
@@ -89,16 +105,24 @@ def _run_child(
     if not child:
         _child_main(work, write_end, reads)
     os.close(write_end)
+
     try:
         answer = bytearray()
-        while len(answer) <= max_bytes and (left := until - time.monotonic()) > 0:
+        while len(answer) <= max_bytes:
+            timeout = until - time.monotonic()
+            if timeout <= 0:
+                break
+
             if _measure_memory:
-                left = min(left, _POLL_SECONDS)
+                timeout = min(timeout, _POLL_SECONDS)
                 with suppress(ProcessLookupError):
                     if _measure_memory(child) > inherited_bytes + memory_bytes:
                         break
-            if select.select([read_end], [], [], left)[0]:
-                if not (chunk := os.read(read_end, 1 << 20)):
+
+            readable, _, _ = select.select([read_end], [], [], timeout)
+            if readable:
+                chunk = os.read(read_end, 1 << 20)
+                if not chunk:
                     return bytes(answer)
                 answer += chunk
         return b""
@@ -112,21 +136,28 @@ def _child_main(work: Callable[[], bytes], pipe: int, reads: int | None) -> NoRe
     try:
         # Closing standard output matters most. The inspector writes its own result there, and that result
         # is allowed to contain verified findings.
-        start = 0
-        for descriptor in sorted({pipe, pipe if reads is None else reads, _MAX_DESCRIPTORS}):
-            if start < descriptor:
-                os.closerange(start, descriptor)
-            start = descriptor + 1
+        _close_descriptors_except({pipe} if reads is None else {pipe, reads})
+
         answer = memoryview(work())
         while answer:
-            answer = answer[os.write(pipe, answer) :]
+            written = os.write(pipe, answer)
+            answer = answer[written:]
     finally:
         os._exit(0)  # Skip the cleanup handlers, which belong to the parent process.
 
 
+def _close_descriptors_except(kept: set[int]) -> None:
+    start = 0
+    for descriptor in sorted(kept | {_MAX_DESCRIPTORS}):
+        if start < descriptor:
+            os.closerange(start, descriptor)
+        start = descriptor + 1
+
+
 def _memory_in_use() -> int:
     with suppress(OSError):
-        return int(Path("/proc/self/statm").read_bytes().split()[0]) * resource.getpagesize()
+        pages = int(Path("/proc/self/statm").read_bytes().split()[0])
+        return pages * resource.getpagesize()
     return 0
 
 
@@ -142,11 +173,12 @@ def _enter_sandbox(memory_bytes: int, cpu_seconds: int) -> bool:
         (resource.RLIMIT_NOFILE, 0),
     ):
         try:
-            current = resource.getrlimit(limit)[1]
-            lowest = value if current == resource.RLIM_INFINITY else min(value, current)
+            _, hard_limit = resource.getrlimit(limit)
+            lowest = value if hard_limit == resource.RLIM_INFINITY else min(value, hard_limit)
             resource.setrlimit(limit, (lowest, lowest))
         except (OSError, ValueError):
             has_limits = False  # macOS rejects some limits. The parent watches time and memory.
+
     _install_seccomp_filter()
     try:
         # Test the filter with a forbidden call, because an outer filter could fake the result of prctl.
@@ -161,7 +193,9 @@ def _enter_sandbox(memory_bytes: int, cpu_seconds: int) -> bool:
 def find_allowed_calls() -> tuple[int, tuple[int, ...]]:
     """Return this computer's entry in ``_ALLOWED_CALLS``, or an entry without calls if it is unsupported."""
     system = os.uname()
-    return _ALLOWED_CALLS.get(system.machine, (0, ())) if system.sysname == "Linux" else (0, ())
+    if system.sysname == "Linux" and system.machine in _ALLOWED_CALLS:
+        return _ALLOWED_CALLS[system.machine]
+    return 0, ()
 
 
 def _install_seccomp_filter() -> None:
@@ -169,12 +203,20 @@ def _install_seccomp_filter() -> None:
     architecture, calls = find_allowed_calls()
     if not calls:
         return
-    program = [(_LOAD, 0, 0, _ARCH_OFFSET), (_JUMP_IF_EQUAL, 0, len(calls) + 1, architecture)]
-    program += [(_LOAD, 0, 0, _CALL_OFFSET)]
-    program += [(_JUMP_IF_EQUAL, len(calls) - index, 0, call) for index, call in enumerate(calls)]
-    program += [(_RETURN, 0, 0, _DENY), (_RETURN, 0, 0, _ALLOW)]
+
+    # An instruction has an operation, how many instructions to skip if true and if false, and an operand.
+    # Another architecture jumps to _DENY, and a listed call jumps to _ALLOW.
+    program = [
+        (_LOAD, 0, 0, _ARCH_OFFSET),
+        (_JUMP_IF_EQUAL, 0, len(calls) + 1, architecture),
+        (_LOAD, 0, 0, _CALL_OFFSET),
+        *((_JUMP_IF_EQUAL, len(calls) - index, 0, call) for index, call in enumerate(calls)),
+        (_RETURN, 0, 0, _DENY),
+        (_RETURN, 0, 0, _ALLOW),
+    ]
     code = ctypes.create_string_buffer(b"".join(_INSTRUCTION.pack(*fields) for fields in program))
     header = ctypes.create_string_buffer(struct.pack("HP", len(program), ctypes.addressof(code)))
+
     none = ctypes.c_ulong(0)
     LIBC.prctl(_NO_NEW_PRIVILEGES, ctypes.c_ulong(1), none, none, none)
     LIBC.prctl(_SET_SECCOMP, ctypes.c_ulong(_FILTER), header)

@@ -47,21 +47,27 @@ def read_access(descriptor: bytes) -> Access:
     owner = read_sid(descriptor[owner_offset:]) if owner_offset else EVERYONE
     if not acl_offset:  # An object without an ACL, such as a file on a FAT drive, is open to everyone.
         return Access(owner=owner, allowed=frozenset({EVERYONE}))
+
     (count,) = struct.unpack_from("<4xH", descriptor, acl_offset)
     entries = descriptor[acl_offset + 8 :]
     allowed = set()
     for _ in range(count):
         kind, size = struct.unpack_from("<BxH", entries)
-        if kind not in _DENYING_TYPES:
-            allowed.add(read_sid(entries[8:]) if kind in _SIMPLE_ALLOWING_TYPES else EVERYONE)
+        if kind in _SIMPLE_ALLOWING_TYPES:
+            allowed.add(read_sid(entries[8:]))
+        elif kind not in _DENYING_TYPES:
+            allowed.add(EVERYONE)
         entries = entries[size:]
     return Access(owner=owner, allowed=frozenset(allowed))
 
 
 def read_sid(data: bytes) -> str:
     """Return the text form of the binary SID at the start of ``data``."""
-    numbers = data[0], int.from_bytes(data[2:8]), *struct.unpack_from(f"<{data[1]}I", data, 8)
-    return "S-" + "-".join(map(str, numbers))
+    revision = data[0]
+    count = data[1]
+    authority = int.from_bytes(data[2:8])
+    subauthorities = struct.unpack_from(f"<{count}I", data, 8)
+    return "S-" + "-".join(map(str, (revision, authority, *subauthorities)))
 
 
 def find_fix(access: Access, user: str, quoted_path: str, *, is_directory: bool) -> str | None:
@@ -71,7 +77,9 @@ def find_fix(access: Access, user: str, quoted_path: str, *, is_directory: bool)
     """
     if access.has_foreign_owner(user):
         return f"icacls {quoted_path} /setowner *{user}"
-    if others := " ".join(f"*{account}" for account in access.other_accounts(user)):
-        rights = "(OI)(CI)F" if is_directory else "F"  # A directory's files inherit the entry.
-        return f'icacls {quoted_path} /inheritance:r /remove:g {others} /grant:r "*{user}:{rights}"'
-    return None
+
+    others = " ".join(f"*{account}" for account in access.other_accounts(user))
+    if not others:
+        return None
+    rights = "(OI)(CI)F" if is_directory else "F"  # A directory's files inherit the entry.
+    return f'icacls {quoted_path} /inheritance:r /remove:g {others} /grant:r "*{user}:{rights}"'

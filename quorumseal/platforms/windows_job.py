@@ -78,7 +78,7 @@ if sys.platform == "win32":
                 stdin=subprocess.PIPE,
                 stdout=output,
                 stderr=subprocess.DEVNULL,
-                startupinfo=subprocess.STARTUPINFO(lpAttributeList={"handle_list": [*handles]}),
+                startupinfo=subprocess.STARTUPINFO(lpAttributeList={"handle_list": list(handles)}),
                 # Neither flag shares the user's console. A process that runs Git needs a hidden console.
                 creationflags=subprocess.DETACHED_PROCESS if cpu_seconds else subprocess.CREATE_NO_WINDOW,
             ) as process,
@@ -86,13 +86,16 @@ if sys.platform == "win32":
         ):
             with suppress(OSError), process.stdin as pipe:  # type: ignore[union-attr] # A pipe is never None.
                 pipe.write(request)  # This fails if the process has crashed, which its exit code reports.
+
             while process.poll() is None:
                 is_too_large = os.fstat(output.fileno()).st_size > max_bytes
                 if is_too_large or time.monotonic() > until or _measure_memory(handle) > memory_bytes:
                     process.kill()
                 _winapi.WaitForSingleObject(handle, int(_POLL_SECONDS * 1000))
+
             output.seek(0)
             response = output.read(max_bytes + 1)
+
         if process.returncode or len(response) > max_bytes:
             raise subprocess.CalledProcessError(process.returncode, module)
         return response
@@ -104,15 +107,17 @@ if sys.platform == "win32":
         """Put a process in a new job and yield its handle. Afterward, kill everything in the job."""
         handle: int = process._handle  # type: ignore[attr-defined] # noqa: SLF001
         flags = _LIMIT_MEMORY | _NO_CRASH_DIALOG | _KILL_ON_CLOSE
-        flags |= _LIMIT_CPU | _LIMIT_PROCESSES if cpu_seconds else 0
+        if cpu_seconds:
+            flags |= _LIMIT_CPU | _LIMIT_PROCESSES
         limits = _EXTENDED_LIMITS.pack((cpu_seconds or 0) * _TICKS_PER_SECOND, flags, 1, memory_bytes)
+
         job = HANDLE(_kernel.CreateJobObjectW(None, None))
         try:
-            if not (
-                job.value
-                and _kernel.SetInformationJobObject(job, _EXTENDED_LIMITS_CLASS, limits, len(limits))
-                and _kernel.AssignProcessToJobObject(job, HANDLE(handle))
-            ):
+            if not job.value:
+                raise ctypes.WinError(ctypes.get_last_error())
+            if not _kernel.SetInformationJobObject(job, _EXTENDED_LIMITS_CLASS, limits, len(limits)):
+                raise ctypes.WinError(ctypes.get_last_error())
+            if not _kernel.AssignProcessToJobObject(job, HANDLE(handle)):
                 raise ctypes.WinError(ctypes.get_last_error())
             yield handle
         finally:

@@ -29,6 +29,7 @@ if sys.platform == "win32":
             access = _winapi.GENERIC_READ | _winapi.GENERIC_WRITE
             flags = _winapi.FILE_FLAG_OVERLAPPED | _IDENTIFICATION_ONLY
             self._handle = _winapi.CreateFile(name, access, 0, 0, _winapi.OPEN_EXISTING, flags, 0)
+
             if access_of_handle(self._handle).has_foreign_owner(current_user()):
                 self.close()
                 reason = "Another user of this computer owns the named pipe of your ssh-agent"
@@ -38,7 +39,8 @@ if sys.platform == "win32":
                 raise UserFacingError("key.ssh_agent", reason, next_step)
 
         def sendall(self, data: bytes) -> None:
-            self._finish(_winapi.WriteFile(self._handle, data, overlapped=True)[0])
+            operation, _ = _winapi.WriteFile(self._handle, data, overlapped=True)
+            self._finish(operation)
 
         def recv(self, size: int) -> bytes:
             operation, _ = _winapi.ReadFile(self._handle, size, overlapped=True)

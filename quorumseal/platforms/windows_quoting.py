@@ -20,9 +20,12 @@ def quote_for_windows(text: str, *, ascii_only: bool) -> str:
     """Quote text if necessary. With ``ascii_only``, all characters except printable ASCII are escaped."""
     if _PLAIN.fullmatch(text):
         return text
+
     # A program's argument parser would read a final backslash and the closing quote as a literal quote.
-    text += "\\" * (len(text) - len(text.rstrip("\\")))
-    return '"' + "".join(_escape(character, ascii_only=ascii_only) for character in text) + '"'
+    final_backslashes = len(text) - len(text.rstrip("\\"))
+    text += "\\" * final_backslashes
+    escaped = "".join(_escape(character, ascii_only=ascii_only) for character in text)
+    return f'"{escaped}"'
 
 
 def _escape(character: str, *, ascii_only: bool) -> str:
@@ -30,7 +33,9 @@ def _escape(character: str, *, ascii_only: bool) -> str:
         # Windows PowerShell 5.1 passes a quote on unescaped, which would split the argument. No Windows file
         # name contains a quote, so it is enough to display it.
         return "⟨U+0022⟩"
-    if character in _SPECIAL or (ascii_only and not " " <= character <= "~"):
+
+    is_printable_ascii = " " <= character <= "~"
+    if character in _SPECIAL or (ascii_only and not is_printable_ascii):
         code_units = character.encode("utf-16-be", "surrogatepass").hex(" ", 2).split()
-        return "".join(f"$([char]0x{unit.upper().lstrip('0') or 0})" for unit in code_units)
+        return "".join(f"$([char]0x{int(unit, 16):X})" for unit in code_units)
     return character

@@ -36,17 +36,19 @@ if sys.platform == "win32":
         handles = {} if reads is None else {reads: msvcrt.get_osfhandle(reads)}
         for handle in handles.values():
             os.set_handle_inheritable(handle, True)
+
         request = pickle.dumps((handles, work))
+        environment = {name: os.environ[name] for name in _NEEDED_VARIABLES if name in os.environ}
         try:
             return run_in_job(
                 __name__,
                 request,
-                {name: os.environ[name] for name in _NEEDED_VARIABLES if name in os.environ},
+                environment,
                 memory_bytes=_STARTUP_BYTES + _UNPICKLED_TIMES * len(request) + memory_bytes,
                 max_bytes=max_bytes,
                 until=until,
                 cpu_seconds=_STARTUP_SECONDS + cpu_seconds,
-                handles=[*handles.values()],
+                handles=list(handles.values()),
             )
         except CalledProcessError:
             return b""

@@ -51,9 +51,8 @@ if sys.platform == "win32":
 
     def create_file(path: str) -> int:
         """Create a private file that must not exist yet, and return a descriptor for writing to it."""
-        handle = _kernel.CreateFileW(
-            path, _GENERIC_WRITE, 0, ctypes.byref(_private("")), _CREATE_NEW, 0, None
-        )
+        attributes = ctypes.byref(_private(""))
+        handle = _kernel.CreateFileW(path, _GENERIC_WRITE, 0, attributes, _CREATE_NEW, 0, None)
         _check(handle != _INVALID_HANDLE)
         return msvcrt.open_osfhandle(handle, os.O_WRONLY | os.O_NOINHERIT)
 
