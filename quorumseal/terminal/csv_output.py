@@ -36,4 +36,7 @@ def _write_cell(cell: Cell) -> str:
             text = "; ".join(cell)
         case _:
             text = str(cell).replace("\n", " ")
-    return _BEFORE_FORMULA.sub("'", visible(text, limit=len(text))).replace('"', '""')
+
+    printable = visible(text, limit=len(text))
+    without_formulas = _BEFORE_FORMULA.sub("'", printable)
+    return without_formulas.replace('"', '""')

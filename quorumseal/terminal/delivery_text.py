@@ -37,12 +37,15 @@ _TEXTS: Final = {
 
 def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     """Return the severity of a delivery, and a clause such as ``publisher will try again``."""
-    severity, _, text = _TEXTS[delivery.state]
+    severity, _, template = _TEXTS[delivery.state]
+    if delivery.reason is DeliveryReason.ATTEMPTS:
+        severity = Severity.WARNING
+
     reason = REASONS[delivery.reason][1] if delivery.reason else ""
-    text = text.format(who=delivery.publisher, reason=reason, at=time_text(delivery.at))
+    text = template.format(who=delivery.publisher, reason=reason, at=time_text(delivery.at))
     if delivery.state is DeliveryState.PENDING and reason:
         text += f", because {reason}"
-    return Severity.WARNING if delivery.reason is DeliveryReason.ATTEMPTS else severity, text
+    return severity, text
 
 
 def delivery_line(delivery: DeliveryRecord) -> str:
@@ -54,4 +57,7 @@ def delivery_line(delivery: DeliveryRecord) -> str:
 def delivery_summary(record: ReleaseRecord) -> str:
     """Return a few words about a release's most urgent delivery, or an empty string if none is expected."""
     states = {delivery.state for delivery in record.deliveries}
-    return next((summary for state, (_, summary, _) in _TEXTS.items() if state in states), "")
+    for state, (_, summary, _) in _TEXTS.items():
+        if state in states:
+            return summary
+    return ""

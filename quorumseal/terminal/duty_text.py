@@ -76,17 +76,16 @@ def situation_text(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str
     remark = remark_text(step, record)
     if step.action is PendingAction.RERUN_JOB:
         return f"{status} {remark}"
-    if (
-        remark is None
-        and request.action is not Action.RELEASE
-        and request.end_reason is not EndReason.COMMITTED
-    ):
-        # Others are asked to repeat a stop or an emergency, so they must know whose it was.
-        same_steps = (other for other in record.next_steps if other.action is step.action)
-        behind = (record.request(other.request or "") for other in same_steps)
-        requesters = {other.requester for other in behind if other.action is request.action}
-        return f"{status} It was requested by {names_text(sorted(requesters), you=viewer.name)}."
-    return remark or status
+    if remark:
+        return remark
+    if request.action is Action.RELEASE or request.end_reason is EndReason.COMMITTED:
+        return status
+
+    # Others are asked to repeat a stop or an emergency, so they must know whose it was.
+    same_steps = [other for other in record.next_steps if other.action is step.action]
+    their_requests = [record.request(other.request or "") for other in same_steps]
+    requesters = {other.requester for other in their_requests if other.action is request.action}
+    return f"{status} It was requested by {names_text(sorted(requesters), you=viewer.name)}."
 
 
 def remark_text(step: NextStep, record: ReleaseRecord) -> str | None:
@@ -151,8 +150,9 @@ def purpose_text(step: NextStep, record: ReleaseRecord, *, names_release: bool =
 
     if not step.needs_files:
         return purpose
-    is_new_build = step.action in (PendingAction.REPEAT, PendingAction.ESCALATE_AGAIN)
-    return f"{purpose} with {'a new build' if is_new_build else 'trusted copies of the released files'}"
+    if step.action in (PendingAction.REPEAT, PendingAction.ESCALATE_AGAIN):
+        return f"{purpose} with a new build"
+    return f"{purpose} with trusted copies of the released files"
 
 
 def command_text(step: NextStep, record: ReleaseRecord) -> str:
@@ -183,12 +183,15 @@ def find_command(
     """
     if step.action is PendingAction.ATTEND_HOLDER:
         label, command = advise_holders(step.holders)
-        return label, command + viewer.options if viewer.name in step.signers else command
+        if viewer.name in step.signers:
+            command += viewer.options
+        return label, command
 
     purpose = purpose_text(step, record, names_release=names_release)
     command = command_text(step, record)
     is_for_anyone = step.action in (PendingAction.WAIT, PendingAction.RERUN_JOB)
-    if is_for_anyone or (viewer.name in step.signers and step.action is not PendingAction.WITNESS):
+    is_for_viewer = viewer.name in step.signers and step.action is not PendingAction.WITNESS
+    if is_for_anyone or is_for_viewer:
         return f"To {purpose}:", command + viewer.options
 
     if step.action is PendingAction.DECIDE:
@@ -222,7 +225,9 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
         return [_command_after_rejection(record, viewer), *duties]
 
     is_usable = record.verdict.state is ReleaseState.APPROVED and not record.late_vetoers
-    if not is_usable or (duties and not record.verdict.break_glass):
+    if not is_usable:
+        return duties
+    if duties and not record.verdict.break_glass:
         return duties
 
     release = f"{record.product}@{record.version}"
@@ -235,12 +240,16 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
 def _ask_for_decision(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
     """Suggest that the viewer asks others to approve a request if it is urgent, or otherwise waits."""
     request = record.request(step.request or "")
-    names = names_text(step.signers, "or" if request.missing < len(step.signers) else "and", limit=4)
+    joint = "or" if request.missing < len(step.signers) else "and"
+    names = names_text(step.signers, joint, limit=4)
+
     if request.action is not Action.RELEASE:
         return f"Call {names} and ask them to run:", command_text(step, record)
     if request.ratifies:
         return f"To get it ratified, ask {names} to run:", command_text(step, record)
-    return _wait_command(record, viewer) if request in record.open_requests else None
+    if request in record.open_requests:
+        return _wait_command(record, viewer)
+    return None
 
 
 def _command_after_rejection(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:

@@ -30,9 +30,12 @@ def fill_row(rows: Iterable[tuple[str, ...]], code: str, texts: Mapping[str, str
     Returns:
         The messages from the first row for the code whose placeholders can all be filled, or None.
     """
-    for _, *templates in (row for row in rows if row[0] == code):
-        with suppress(KeyError):
+    for row_code, *templates in rows:
+        if row_code != code:
+            continue
+        with suppress(KeyError):  # The row needs a fact that this error does not have.
             return tuple(template.format_map(texts) for template in templates)
+
     return None
 
 
@@ -47,8 +50,10 @@ def fact_text(name: str, fact: Fact) -> str:
             return f"{listed}, and {more:,} more" if more > 0 else listed
         case str() if name == "name":
             return quote_untrusted_name(fact)
+        case _ if name in _FACTS_WITH_FILE_NAMES:
+            return shell_quote(str(fact))
         case _:
-            return shell_quote(str(fact)) if name in _FACTS_WITH_FILE_NAMES else visible(str(fact))
+            return visible(str(fact))
 
 
 def draw_error(error: UserFacingError) -> None:
@@ -57,15 +62,21 @@ def draw_error(error: UserFacingError) -> None:
     The error code comes last, unless it would separate the next step from its command. It then follows the
     reason instead.
     """
+    cannot_tell = exit_code_of(error.code) is ExitCode.CANNOT_TELL
+    severity = Severity.UNKNOWN if cannot_tell else Severity.CRITICAL
+
+    reason = f"{error}."
+    next_step = error.next_step
+    if error.command:
+        reason += f" [{error.code}]"
+    else:
+        next_step += f" [{error.code}]"
+
     screen = Screen(sys.stderr)
-    code = f" [{error.code}]"
-    screen.say(
-        Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.CRITICAL,
-        f"{error}.{code if error.command else ''}",
-    )
+    screen.say(severity, reason)
     for warning in error.warnings:
         screen.say(Severity.WARNING, warning, indent=GAP)
-    screen.add(error.next_step + ("" if error.command else code))
+    screen.add(next_step)
     if error.command:
         screen.command("", error.command)
 

@@ -9,7 +9,9 @@ MAX_LISTED_NAMES: Final = 8
 
 def count_text(count: int, singular: str, plural: str = "") -> str:
     """Format a count with the singular or plural of a noun, such as ``1 warning`` or ``1,200 warnings``."""
-    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
+    plural = plural or f"{singular}s"
+    noun = singular if count == 1 else plural
+    return f"{count:,} {noun}"
 
 
 def names_text(
@@ -26,13 +28,22 @@ def names_text(
     listed = sorted(names, key=lambda name: name != you)
     items = ["you" if name == you else name for name in listed]
     if len(items) > limit:
-        items[limit - 1 :] = [f"{len(items) - limit + 1:,} more"]
-    *leading, last = items or ["nobody"]
-    return f"{', '.join(leading)}{',' if len(leading) > 1 else ''} {joint} {last}" if leading else last
+        hidden = len(items) - limit + 1
+        items[limit - 1 :] = [f"{hidden:,} more"]
+
+    if not items:
+        return "nobody"
+    if len(items) <= 2:
+        return f" {joint} ".join(items)
+
+    *leading, last = items
+    return f"{', '.join(leading)}, {joint} {last}"
 
 
 def size_text(count: int) -> str:
     """Format a number of bytes in decimal units, such as ``6 bytes``, ``196 kB``, or ``1.5 MB``."""
     if count >= 1e6:
         return f"{count / 1e6:.1f} MB"
-    return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")
+    if count >= 1e3:
+        return f"{count / 1e3:.0f} kB"
+    return count_text(count, "byte")

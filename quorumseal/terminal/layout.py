@@ -44,12 +44,11 @@ class OutputStyle(Frozen):
 
 def detect_output_style(stream: TextIO, environment: Mapping[str, str]) -> OutputStyle:
     """Detect a stream's output style. Color is used only on a terminal, and only if ``NO_COLOR`` is unset."""
-    on_terminal = stream.isatty()
-    dumb = environment.get("TERM", "") == "dumb"
-    return OutputStyle(
-        width=_width(stream, environment) if on_terminal else PLAIN_WIDTH,
-        color=on_terminal and not dumb and not environment.get("NO_COLOR"),
-    )
+    if not stream.isatty():
+        return OutputStyle(width=PLAIN_WIDTH, color=False)
+
+    color = environment.get("TERM") != "dumb" and not environment.get("NO_COLOR")
+    return OutputStyle(width=_width(stream, environment), color=color)
 
 
 def _width(stream: TextIO, environment: Mapping[str, str]) -> int:
@@ -61,6 +60,7 @@ def _width(stream: TextIO, environment: Mapping[str, str]) -> int:
             width = os.get_terminal_size(stream.fileno()).columns
         except OSError:
             width = 0
+
     # Leave the last column empty, because terminals differ in how they wrap after a completely full line.
     return max(width - 1, _MIN_WIDTH) if width else PLAIN_WIDTH
 
@@ -84,6 +84,7 @@ def wrap(text: str, width: int) -> list[str]:
     """Wrap text into lines of at most ``width`` columns, breaking between words where possible."""
     if columns(text) <= width:
         return [text]
+
     lines: list[str] = []
     line = ""
     for word in _QUOTED.sub(_protect_spaces, text).split(" "):
@@ -92,11 +93,15 @@ def wrap(text: str, width: int) -> list[str]:
         if columns(longer) <= width:
             line = longer
             continue
+
         if line:
             lines.append(line)
-        *full, line = break_word(word, width)
-        lines += full
-    return [*lines, line] if line or not lines else lines
+        *full_lines, line = break_word(word, width)
+        lines += full_lines
+
+    if line or not lines:
+        lines.append(line)
+    return lines
 
 
 def _protect_spaces(quotation: re.Match[str]) -> str:
@@ -110,14 +115,19 @@ def align(pairs: Sequence[tuple[str, str]], width: int) -> list[str]:
     on the line below its label.
     """
     indent = max((columns(label) for label, _ in pairs), default=0) + len(GAP)
+
     lines: list[str] = []
     for label, text in pairs:
-        if indent + max(_MIN_VALUE_WIDTH, *map(columns, text.split(" "))) <= width:
+        longest_word = max(map(columns, text.split(" ")))
+        fits_beside_label = indent + max(_MIN_VALUE_WIDTH, longest_word) <= width
+        if fits_beside_label:
             first, *rest = wrap(text, width - indent)
             lines.append(label + " " * (indent - columns(label)) + first)
             lines.extend(" " * indent + line for line in rest)
         else:
-            lines += [*wrap(label, width), *(GAP + line for line in wrap(text, width - len(GAP)))]
+            lines.extend(wrap(label, width))
+            lines.extend(GAP + line for line in wrap(text, width - len(GAP)))
+
     return lines
 
 

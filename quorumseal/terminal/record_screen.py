@@ -73,22 +73,27 @@ def draw_record(
 ) -> None:
     """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests."""
     draw_verdict(screen, record, viewer, remarks)
+
     main = record.request(record.main_request)
-    shown = record.shown_requests
-    for request in shown:
+    requests = record.shown_requests
+    for request in requests:
         _draw_exceptions(screen, request)
     draw_shared_findings(screen, map(main.without_passkey_signers, record.findings), viewer.name)
+
     screen.line()
     draw_timeline(screen, record.timeline, whole=explain)
-    for request in shown:
+
+    for request in requests:
         draw_approvals(screen, request, viewer)
         if request.key_kinds:
             screen.line()
             screen.line("Approvals were signed with")
             screen.facts(group_by_key_kind(request.key_kinds))
+
     if explain:
         screen.say(Severity.UNKNOWN, KEY_KIND_LIMITS, indent=GAP)
         _draw_digests(screen, record)
+
     draw_next_steps(screen, record, viewer)
 
 
@@ -112,38 +117,53 @@ def draw_review(
         with_facts: Whether to include the findings that are only general information.
     """
     reviewed = record.request(request)
-    own = arrange_findings(found)
-    screen.say(*request_line(record, reviewed, viewer))
-    if (verdict := verdict_line(record, viewer)) != request_line(record, reviewed, viewer):
+    local = arrange_findings(found)
+    is_proved = any(finding.code == JOB_PROVED for finding in local)
+    from_others = _select_shared_findings(reviewed, local, is_proved=is_proved, with_facts=with_facts)
+
+    status = request_line(record, reviewed, viewer)
+    screen.say(*status)
+    verdict = verdict_line(record, viewer)
+    if verdict != status:
         screen.say(*verdict)
-    seen = set(map(as_unverified_claim, own))
-    # A colleague's finding can be about an earlier request for the same files, and name someone else.
-    is_proved = any(finding.code == JOB_PROVED for finding in own)
-    from_others = [
-        shared
-        for shared in reviewed.findings
-        if shared.finding not in seen
-        and (with_facts or shared.finding.severity is not Severity.FACT)
-        and (
-            shared.finding.is_warning or not is_proved or shared.finding.code not in (JOB_PROVED, BY_MACHINE)
-        )
-    ]
-    firsthand = (finding for finding in own if finding.code != COLLEAGUE_WARNED or not from_others)
-    _draw_warning_count(screen, [*firsthand, *(shared.finding for shared in from_others)])
+    _draw_warning_count(screen, local, from_others)
     _draw_exceptions(screen, reviewed)
+
     _draw_request_contents(screen, reviewed, viewer, is_proved=is_proved)
     if reviewed.is_open:
         draw_earlier_reasons(screen, record, reviewed.action)
     if reviewed.ratifies:
         _draw_reports(screen, record)
+
     # Other signers' findings come first, so that they cannot push the local findings off the screen.
     draw_shared_findings(screen, map(reviewed.without_passkey_signers, from_others), viewer.name)
-    draw_own_findings(
-        screen, own, heading="Findings on this computer" if from_others else "", with_facts=with_facts
-    )
-    if SANDBOX_NOTICE and own and reviewed.action.releases:
+
+    heading = "Findings on this computer" if from_others else ""
+    draw_own_findings(screen, local, heading=heading, with_facts=with_facts)
+    if SANDBOX_NOTICE and local and reviewed.action.releases:
         screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
-    _draw_unreported_warnings(screen, reviewed, own, viewer)
+    _draw_unreported_warnings(screen, reviewed, local, viewer)
+
+
+def _select_shared_findings(
+    request: RequestRecord, local: Sequence[Finding], *, is_proved: bool, with_facts: bool
+) -> list[SharedFinding]:
+    """Return the findings of other signers that add something to the local findings."""
+    seen = set(map(as_unverified_claim, local))
+
+    selected = []
+    for shared in request.findings:
+        finding = shared.finding
+        if finding in seen:
+            continue
+        if finding.severity is Severity.FACT and not with_facts:
+            continue
+        # A colleague's finding can be about an earlier request for the same files, and name someone else.
+        if is_proved and finding.code in (JOB_PROVED, BY_MACHINE) and not finding.is_warning:
+            continue
+        selected.append(shared)
+
+    return selected
 
 
 def draw_earlier_reasons(screen: Screen, record: ReleaseRecord, action: Action) -> None:
@@ -164,25 +184,30 @@ def draw_own_findings(
 ) -> None:
     """Draw the local findings before a prompt. The limits that most reviews have share the last line."""
     arranged = arrange_findings(found)
-    limits = [
-        finding
-        for code in _USUAL_LIMITS
-        for finding in arranged
-        if finding.code == code and not finding.is_warning and not finding.details
-    ]
-    shown = [
-        finding
-        for finding in arranged
-        if finding not in limits and (with_facts or finding.severity is not Severity.FACT)
-    ]
+    limits = _find_usual_limits(arranged)
+    shown = [finding for finding in arranged if finding not in limits]
+    if not with_facts:
+        shown = [finding for finding in shown if finding.severity is not Severity.FACT]
+
     if shown or limits:
         screen.line()
         if heading:
             screen.line(heading)
     draw_findings(screen, shown)
-    if sentences := [f"{visible(finding.message)}." for finding in limits]:
+
+    if limits:
+        sentences = [f"{visible(finding.message)}." for finding in limits]
         has_diff = any(finding.code in ("same-bytes", "downloaded") for finding in arranged)
-        screen.say(Severity.UNKNOWN, " ".join([*sentences, *["Read the diff."] * has_diff]), indent=GAP)
+        if has_diff:
+            sentences.append("Read the diff.")
+        screen.say(Severity.UNKNOWN, " ".join(sentences), indent=GAP)
+
+
+def _find_usual_limits(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings that can share a line, in the order of ``_USUAL_LIMITS``."""
+    plain = [finding for finding in findings if not finding.is_warning and not finding.details]
+    limits = [finding for finding in plain if finding.code in _USUAL_LIMITS]
+    return sorted(limits, key=lambda finding: _USUAL_LIMITS.index(finding.code))
 
 
 def draw_verdict(
@@ -200,14 +225,19 @@ def draw_verdict(
 def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
     """Draw the pending requests that the verdict does not describe. In a list, it covers a ratification."""
     main = record.request(record.main_request)
+    is_in_list = bool(indent)
     for request in record.open_requests:
-        is_main = request is main or (request.escalates is not None and request.escalates == main.escalates)
-        is_described = is_main and record.verdict.state is ReleaseState.WAITING
-        if not is_described and not (indent and request.ratifies and record.verdict.ratify_by):
-            screen.say(*request_line(record, request, viewer), indent=indent)
+        is_same_emergency = request.escalates is not None and request.escalates == main.escalates
+        is_main = request is main or is_same_emergency
+        if is_main and record.verdict.state is ReleaseState.WAITING:
+            continue
+        if is_in_list and request.ratifies and record.verdict.ratify_by:
+            continue
+        screen.say(*request_line(record, request, viewer), indent=indent)
 
     for request in interrupted_requests(record):
-        screen.say(Severity.WAITING, request_line(record, request, viewer)[1], indent=indent)
+        _, status = request_line(record, request, viewer)
+        screen.say(Severity.WAITING, status, indent=indent)
 
 
 def draw_next_steps(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
@@ -215,51 +245,75 @@ def draw_next_steps(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> No
     if record.deliveries:
         screen.line()
         screen.line("Deliveries")
-    width = max((len(delivery.target) for delivery in record.deliveries), default=0)
-    for delivery in record.deliveries:
-        severity, text = describe_delivery(delivery)
-        screen.item(delivery.target.ljust(width), text, severity=severity)
+        width = max(len(delivery.target) for delivery in record.deliveries)
+        for delivery in record.deliveries:
+            severity, text = describe_delivery(delivery)
+            screen.item(delivery.target.ljust(width), text, severity=severity)
+
     if commands := next_commands(record, viewer):
         screen.line()
-    for label, command in commands:
-        screen.command(label, command)
+        for label, command in commands:
+            screen.command(label, command)
 
 
 def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) -> None:
     """Draw one row for each release, followed by a row for each of its other open requests."""
     names = [f"{record.product}@{record.version}" for record in records]
     width = min(max(map(len, names), default=0), _MAX_NAME_COLUMNS)
+
     for name, record in zip(names, records, strict=True):
-        severity, predicate = verdict_phrase(record, viewer)
-        status = re.sub(r"\b(is|was) ", "", predicate, count=1)  # A table cell is a fragment without a verb.
-        warnings = record.verdict.critical_count + record.verdict.warning_count
-        if warnings and severity is Severity.WAITING:
-            status += f"; {count_text(warnings, 'warning')}"
-        owed = {step.action for step in record.next_steps if not step.is_optional}
-        own_actions = {step.action for step in record.next_steps if step.is_owed_by(viewer.name)}
-        if PendingAction.REPLACE_BUNDLE in own_actions and severity is Severity.PROVED:
-            severity = Severity.WAITING
-        if owed and severity is Severity.FACT:
-            severity = Severity.WAITING
-        if PendingAction.CANNOT_FINISH in owed:
-            status += "; needs the administrators"
-        if summary := delivery_summary(record):
-            status += f"; {summary}"
-        delivery_severities = {describe_delivery(delivery)[0] for delivery in record.deliveries}
-        if severity is Severity.PROVED and Severity.WARNING in delivery_severities:
-            severity = Severity.WARNING
+        verdict_severity, predicate = verdict_phrase(record, viewer)
+        status = _row_status(record, verdict_severity, predicate)
+        severity = _row_severity(record, verdict_severity, viewer)
+
         screen.item(name.ljust(width), status, severity=severity, indent="")
         _draw_other_requests(screen, record, viewer, indent=GAP)
+
+
+def _row_status(record: ReleaseRecord, verdict_severity: Severity, predicate: str) -> str:
+    """Return the text of a release's row: its verdict, followed by anything else that needs attention."""
+    status = re.sub(r"\b(is|was) ", "", predicate, count=1)  # A table cell is a fragment without a verb.
+
+    warnings = record.verdict.critical_count + record.verdict.warning_count
+    if warnings and verdict_severity is Severity.WAITING:
+        status += f"; {count_text(warnings, 'warning')}"
+
+    owed = {step.action for step in record.next_steps if not step.is_optional}
+    if PendingAction.CANNOT_FINISH in owed:
+        status += "; needs the administrators"
+
+    if summary := delivery_summary(record):
+        status += f"; {summary}"
+    return status
+
+
+def _row_severity(record: ReleaseRecord, verdict_severity: Severity, viewer: Viewer) -> Severity:
+    """Return the severity of a release's row, which is that of its verdict unless work remains."""
+    if verdict_severity is Severity.FACT and any(not step.is_optional for step in record.next_steps):
+        return Severity.WAITING
+
+    if verdict_severity is Severity.PROVED:
+        owed_by_viewer = {step.action for step in record.next_steps if step.is_owed_by(viewer.name)}
+        if PendingAction.REPLACE_BUNDLE in owed_by_viewer:
+            return Severity.WAITING
+
+        delivery_severities = {describe_delivery(delivery)[0] for delivery in record.deliveries}
+        if Severity.WARNING in delivery_severities:
+            return Severity.WARNING
+
+    return verdict_severity
 
 
 def draw_approvals(screen: Screen, request: RequestRecord, viewer: Viewer) -> None:
     """Draw a row for each role that a request requires, showing who has approved and who still can."""
     if not request.roles:
         return
+
     needed = sum(role.threshold for role in request.roles)
     subject = "" if request.kind == "release" else f" for the {request.noun}"
     screen.line()
     screen.line(f"Approvals{subject} ({needed - request.missing} of {needed})")
+
     width = max(len(role.label) for role in request.roles)
     # A committed request once had its quorum, so an approval can be missing only if its key was revoked.
     empty = "the approver's key was revoked" if request.end_reason is EndReason.COMMITTED else "no approvals"
@@ -291,11 +345,22 @@ def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
         yield f"{count_text(role.missing, 'approval')} missing"
 
 
-def _draw_warning_count(screen: Screen, findings: Sequence[Finding]) -> None:
-    if warnings := [finding.severity for finding in findings if finding.is_warning]:
-        severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
-        advice = f"Discuss {'it' if len(warnings) == 1 else 'them'} with the requester before you approve."
-        screen.say(severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}")
+def _draw_warning_count(
+    screen: Screen, local: Sequence[Finding], from_others: Sequence[SharedFinding]
+) -> None:
+    if from_others:
+        # Count the colleagues' warnings themselves, and not the local finding that refers to them.
+        local = [finding for finding in local if finding.code != COLLEAGUE_WARNED]
+    findings = [*local, *(shared.finding for shared in from_others)]
+
+    warnings = [finding.severity for finding in findings if finding.is_warning]
+    if not warnings:
+        return
+
+    severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
+    pronoun = "it" if len(warnings) == 1 else "them"
+    advice = f"Discuss {pronoun} with the requester before you approve."
+    screen.say(severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}")
 
 
 def exceptions_of(request: RequestRecord) -> Iterator[str]:
@@ -317,37 +382,54 @@ def _draw_request_contents(
     screen: Screen, request: RequestRecord, viewer: Viewer, *, is_proved: bool
 ) -> None:
     """Draw who made and approved a request, and what it covers. A valid token names the requester."""
-
-    def draw_quotes(label: str, texts: Sequence[str], *, max_lines: int = MAX_QUOTED_LINES) -> None:
-        for number, text in enumerate(texts[:MAX_SHOWN_FILES]):
-            screen.quote(
-                text, label=("" if number else label).ljust(_LABEL_COLUMNS) + GAP, max_lines=max_lines
-            )
-        if len(texts) > MAX_SHOWN_FILES:
-            more = f"and {len(texts) - MAX_SHOWN_FILES:,} more (use --json to see the full list)"
-            screen.item(" " * _LABEL_COLUMNS, more)
-
-    who = request.requester
-    if request.machine_signer is not None:
-        who = f"{request.machine_signer}, on behalf of {request.requester}"
     if not is_proved:
+        who = request.requester
+        if request.machine_signer is not None:
+            who = f"{request.machine_signer}, on behalf of {request.requester}"
         screen.item("Requested by", who)
     if not request.action.releases:
-        effect = (
-            f"A hold for {duration_text(request.duration)}"
-            if request.duration
-            else "A revocation, which does not expire"
-        )
-        scope = ". It also applies to these files in any other version" if request.files else ""
-        screen.item("Effect".ljust(_LABEL_COLUMNS), f"{effect}{scope}.")
-    images = [*dict.fromkeys(digest.uri.removeprefix("oci://") for digest in request.files if digest.uri)]
-    draw_quotes("Images", images, max_lines=4)
-    draw_quotes("Files", [digest.name for digest in request.files if not digest.uri], max_lines=3)
-    draw_quotes("Ticket", [*filter(None, [request.ticket])])
-    draw_quotes("Reason", [*filter(None, [request.reason])])
+        screen.item("Effect".ljust(_LABEL_COLUMNS), _stop_effect_text(request))
+
+    images = [file.uri.removeprefix("oci://") for file in request.files if file.uri]
+    file_names = [file.name for file in request.files if not file.uri]
+    _draw_quotes(screen, "Images", list(dict.fromkeys(images)), max_lines=4)
+    _draw_quotes(screen, "Files", file_names, max_lines=3)
+
+    if request.ticket:
+        _draw_quotes(screen, "Ticket", [request.ticket])
+    if request.reason:
+        _draw_quotes(screen, "Reason", [request.reason])
+
     for number, approval in enumerate(request.approvals):
-        screen.item(("" if number else "Approved by").ljust(_LABEL_COLUMNS), _approver_text(approval, viewer))
-        draw_quotes("", [*filter(None, [approval.comment])], max_lines=3)
+        label = "Approved by" if number == 0 else ""
+        screen.item(label.ljust(_LABEL_COLUMNS), _approver_text(approval, viewer))
+        if approval.comment:
+            _draw_quotes(screen, "", [approval.comment], max_lines=3)
+
+
+def _stop_effect_text(request: RequestRecord) -> str:
+    """Say how long a hold or revocation lasts, and what it applies to."""
+    if request.duration:
+        effect = f"A hold for {duration_text(request.duration)}."
+    else:
+        effect = "A revocation, which does not expire."
+
+    if request.files:
+        effect += " It also applies to these files in any other version."
+    return effect
+
+
+def _draw_quotes(
+    screen: Screen, label: str, texts: Sequence[str], *, max_lines: int = MAX_QUOTED_LINES
+) -> None:
+    """Quote the first few untrusted texts beside a label, and count the rest."""
+    for number, text in enumerate(texts[:MAX_SHOWN_FILES]):
+        row_label = label if number == 0 else ""
+        screen.quote(text, label=row_label.ljust(_LABEL_COLUMNS) + GAP, max_lines=max_lines)
+
+    if len(texts) > MAX_SHOWN_FILES:
+        more = f"and {len(texts) - MAX_SHOWN_FILES:,} more (use --json to see the full list)"
+        screen.item(" " * _LABEL_COLUMNS, more)
 
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
@@ -361,15 +443,17 @@ def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
 
 
 def _draw_unreported_warnings(
-    screen: Screen, request: RequestRecord, own: Sequence[Finding], viewer: Viewer
+    screen: Screen, request: RequestRecord, local: Sequence[Finding], viewer: Viewer
 ) -> None:
     """Name the earlier approvers whose signed findings omit a warning that the local review found.
 
     This prevents a malicious approver from hiding a warning by signing an empty list of findings.
     """
-    codes = {finding.code for finding in own if finding.is_warning} - REVIEWER_SPECIFIC_WARNINGS
-    approvals = (approval for approval in request.approvals if approval.signer != viewer.name)
-    if names := [approval.signer for approval in approvals if not codes <= set(approval.accepted_warnings)]:
+    expected = {finding.code for finding in local if finding.is_warning} - REVIEWER_SPECIFIC_WARNINGS
+    by_others = [approval for approval in request.approvals if approval.signer != viewer.name]
+    names = [approval.signer for approval in by_others if not expected.issubset(approval.accepted_warnings)]
+
+    if names:
         message = f"{names_text(names)} did not report some of these warnings when approving."
         screen.say(Severity.WARNING, f"{message} Ask them which files they compared.", indent=GAP)
 
@@ -388,17 +472,22 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
     screen.line("Timeline (UTC)")
     if earlier := len(events) - len(shown):
         screen.add(f"{count_text(earlier, 'earlier event')} (use --explain to see all events)")
+
     width = max((len(day_text(event.at)) for event in shown), default=0)
-    day = ""
+    previous_day = ""
     for event in shown:
-        before = day
         day = day_text(event.at)
-        label = f"{day if day != before else '':>{width}} {event.at.astimezone(UTC):%H:%M}"
+        day_label = "" if day == previous_day else day
+        previous_day = day
+
+        label = f"{day_label:>{width}} {event.at.astimezone(UTC):%H:%M}"
         screen.item(label, event_text(event))
+
+        indent = " " * (len(label) + 4)
         if event.comment is not None:
-            screen.quote(event.comment, indent=" " * (len(label) + 4), max_lines=6)
+            screen.quote(event.comment, indent=indent, max_lines=6)
         if event.ticket is not None:
-            screen.quote(f"Ticket: {event.ticket}", indent=" " * (len(label) + 4))
+            screen.quote(f"Ticket: {event.ticket}", indent=indent)
 
 
 def _accepted_text(codes: tuple[str, ...]) -> str:
@@ -410,9 +499,13 @@ def _accepted_text(codes: tuple[str, ...]) -> str:
 
 def event_text(event: TimelineEvent) -> str:
     """Describe an event in one line, such as ``alice approved (accepted 1 warning)``."""
-    accepted = _accepted_text(event.accepted_warnings)
-    until = "" if event.new_deadline is None else f" to {time_text(event.new_deadline)}"
-    return f"{event.signer} {event.description}{accepted}{until}" if event.signer else event.description
+    if not event.signer:
+        return event.description
+
+    text = f"{event.signer} {event.description}{_accepted_text(event.accepted_warnings)}"
+    if event.new_deadline is not None:
+        text += f" to {time_text(event.new_deadline)}"
+    return text
 
 
 def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
@@ -430,14 +523,17 @@ def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: s
     by_signers: dict[tuple[str, ...], list[Finding]] = defaultdict(list)
     for shared_finding in shared:
         by_signers[shared_finding.signed_by].append(shared_finding.finding)
+
     for signers, findings in by_signers.items():
         screen.line()
         screen.line(f"Findings signed by {names_text(signers, you=you)}" if signers else "From the log")
-        all_informational = [finding for finding in findings if finding.is_informational]
-        informational = all_informational[:MAX_INFORMATIONAL_FINDINGS]
-        shown = [finding for finding in findings if not finding.is_informational] + informational
+
+        important = [finding for finding in findings if not finding.is_informational]
+        informational = [finding for finding in findings if finding.is_informational]
+        shown = important + informational[:MAX_INFORMATIONAL_FINDINGS]
         for number, finding in enumerate(shown):
             _draw_untrusted_finding(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)
+
         if hidden := len(findings) - len(shown):
             more = count_text(hidden, "more informational finding")
             screen.say(Severity.FACT, f"{more} (use --json to see all findings)", indent=GAP)
@@ -447,10 +543,14 @@ def _draw_untrusted_finding(screen: Screen, finding: Finding, *, with_quotes: bo
     if finding in (MISSING_FINDINGS, DISCARDED):
         screen.say(finding.severity, finding.message, indent=GAP)
         return
+
     screen.quote(_one_line(finding.message), severity=finding.severity, max_lines=3)
-    for quote in finding.excerpt if with_quotes else ():
+    if not with_quotes:
+        return
+
+    for quote in finding.excerpt:
         screen.quote(GAP + _one_line(quote), indent=GAP * 2, max_lines=2)
-    if with_quotes and finding.more_text:
+    if finding.more_text:
         screen.add(finding.more_text, indent=GAP * 2)
 
 

@@ -50,10 +50,16 @@ class Screen:
 
     def item(self, label: str, text: str, *, severity: Severity | None = None, indent: str = GAP) -> None:
         """Write one row of a two-column table. The caller pads all labels to the same width."""
-        lead = indent if severity is None else f"{indent}{self._style.symbol(severity)} "
-        taken = len(indent) + (0 if severity is None else len(GAP)) + columns(label) + len(GAP)
-        first, *rest = wrap(_printable(text), max(self._style.width - taken, self._width // 3))
-        self._write([f"{lead}{_printable(label)}{GAP}{first}", *(" " * taken + line for line in rest)])
+        lead = indent
+        text_column = len(indent) + columns(label) + len(GAP)
+        if severity is not None:
+            lead += f"{self._style.symbol(severity)} "
+            text_column += len(GAP)
+
+        width = max(self._style.width - text_column, self._width // 3)
+        first, *rest = wrap(_printable(text), width)
+        first_line = f"{lead}{_printable(label)}{GAP}{first}"
+        self._write([first_line, *(" " * text_column + line for line in rest)])
 
     def quote(
         self,
@@ -70,23 +76,35 @@ class Screen:
         Quorumseal's own output. Either the symbol of a ``severity`` or a trusted ``label`` can precede the
         first line.
         """
-        lead = indent + (" " * len(label) if severity is None else GAP)
+        if severity is None:
+            first_lead = indent + label
+            lead = indent + " " * len(label)
+        else:
+            first_lead = f"{indent}{self._style.symbol(severity)} "
+            lead = indent + GAP
+
         width = max(self._style.width - len(lead) - len(_QUOTE_BAR), self._width // 3)
-        paragraphs = text[: max_lines * width].strip("\n").split("\n")
-        lines = [
-            line for paragraph in paragraphs for line in wrap(visible(paragraph, limit=len(paragraph)), width)
-        ]
-        if len(lines) > max_lines or len(text) > max_lines * width:
+        max_characters = max_lines * width
+
+        lines: list[str] = []
+        for paragraph in text[:max_characters].strip("\n").split("\n"):
+            lines += wrap(visible(paragraph, limit=len(paragraph)), width)
+        if len(lines) > max_lines or len(text) > max_characters:
             lines[max_lines:] = ["⟨… more⟩"]
-        first = indent + (label if severity is None else f"{self._style.symbol(severity)} ")
-        self._write((lead if number else first) + _QUOTE_BAR + line for number, line in enumerate(lines))
+
+        first, *rest = [_QUOTE_BAR + line for line in lines]
+        self._write([first_lead + first, *(lead + line for line in rest)])
 
     def command(self, label: str, command: str) -> None:
         """Write a label and a command to run next. The command is not wrapped, so it can be pasted."""
         label = _printable(label)
         command = _printable(command)
-        fits = not label or columns(label + GAP + command) <= self._style.width
-        self._write([label + GAP + command] if fits else [*wrap(label, self._style.width), GAP + command])
+
+        one_line = label + GAP + command
+        if not label or columns(one_line) <= self._style.width:
+            self._write([one_line])
+        else:
+            self._write([*wrap(label, self._style.width), GAP + command])
 
     def facts(self, pairs: Iterable[tuple[str, str]]) -> None:
         """Write pairs of labels and values as an indented two-column table."""
@@ -110,11 +128,12 @@ def no_progress(_done: int, _total: int) -> None:
 
 def progress_meter(label: str) -> Progress:
     """Return a callback that shows a progress bar for bytes on a terminal, and erases it at the end."""
-    return _meter(
-        lambda done, total: (
-            f"{label}: [{'#' * (12 * done // total):12}] {done / 1e6:,.0f} of {total / 1e6:,.0f} MB"
-        )
-    )
+
+    def format_progress(done: int, total: int) -> str:
+        bar = "#" * (12 * done // total)
+        return f"{label}: [{bar:12}] {done / 1e6:,.0f} of {total / 1e6:,.0f} MB"
+
+    return _meter(format_progress)
 
 
 def count_meter(label: str) -> Progress:
@@ -125,24 +144,33 @@ def count_meter(label: str) -> Progress:
 def open_ended_meter(label: str) -> Callable[[int | None], None]:
     """Return a callback that shows a running count without a total. Pass it None to erase the line."""
     show = _meter(lambda done, _: f"{label}: {done:,}")
-    return lambda done: show(0, 0) if done is None else show(done, done + 1)
+
+    def show_count(done: int | None) -> None:
+        if done is None:
+            show(0, 0)  # A meter erases itself when it reaches its total.
+        else:
+            show(done, done + 1)
+
+    return show_count
 
 
 def _meter(format_progress: Callable[[int, int], str]) -> Progress:
     if not sys.stderr.isatty() or os.environ.get("TERM") == "dumb":
         return no_progress
-    last = time.monotonic()
+
+    last_drawn_at = time.monotonic()
     is_drawn = False
 
     def show(done: int, total: int) -> None:
-        nonlocal last, is_drawn
+        nonlocal last_drawn_at, is_drawn
         now = time.monotonic()
-        if done < total and now - last < _SECONDS_BETWEEN_REDRAWS:
+        if done < total and now - last_drawn_at < _SECONDS_BETWEEN_REDRAWS:
             return
+
         text = format_progress(done, total) if done < total else ""
         if text or is_drawn:
             # Update the state before writing. Otherwise, Ctrl+C could leave a meter that is never erased.
-            last = now
+            last_drawn_at = now
             is_drawn = bool(text)
             sys.stderr.write(f"\r\x1b[K{text}")
             sys.stderr.flush()

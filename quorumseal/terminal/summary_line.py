@@ -65,15 +65,13 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
     verdict = record.verdict
     main = record.request(record.main_request)
     until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
-    warnings = verdict.critical_count + verdict.warning_count
-    bundle = "" if brief else ", and its bundle is ready"
-    if record.late_vetoers:
-        how = f"{until} as a break-glass release" if verdict.break_glass else ""
-        return (
-            Severity.CRITICAL,
-            f"was vetoed by {names_text(record.late_vetoers)} after its approval, but stays valid{how}",
-        )
 
+    if record.late_vetoers:
+        vetoers = names_text(record.late_vetoers)
+        how = f"{until} as a break-glass release" if verdict.break_glass else ""
+        return Severity.CRITICAL, f"was vetoed by {vetoers} after its approval, but stays valid{how}"
+
+    bundle = "" if brief else ", and its bundle is ready"
     match verdict.state:
         case ReleaseState.WAITING:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
@@ -83,31 +81,47 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
         case ReleaseState.NEEDS_WITNESS:
             return Severity.WAITING, f"is approved. Its bundle will be ready {_ONCE_WITNESSED}"
         case ReleaseState.APPROVED if verdict.break_glass:
-            ratifying = (own for own in record.requests if brief and own.ratifies and own.pending_approvers)
-            waiting = next(
-                (f"; {missing_text(own, viewer, limit=4)[3:]} to ratify it" for own in ratifying), ""
-            )
-            if brief and ratification_text(record):
-                waiting = "; someone must request its ratification"
+            ratification = _pending_ratification_clause(record, viewer) if brief else ""
             if objectors := find_ratification_veto(record.requests):
-                waiting += f"; {names_text(objectors)} rejected its ratification"
-            return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{waiting}"
-        case ReleaseState.APPROVED if is_being_stopped(record):
-            return Severity.WARNING, f"is still valid{bundle}"
-        case ReleaseState.APPROVED if main.overrides:
-            vetoers = names_text(main.overrides, you=viewer.name)
-            accepted = f" with {count_text(warnings, 'warning')}" if warnings > 1 else ""
-            return Severity.WARNING, f"is approved{accepted} after a veto by {vetoers}{bundle}"
-        case ReleaseState.APPROVED if warnings == 1 and main.findings[0].finding == MISSING_FINDINGS:
-            return Severity.WARNING, f"is approved{bundle}; some signed findings are unavailable here"
-        case ReleaseState.APPROVED if warnings:
-            return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
-        case ReleaseState.APPROVED if main.waivers or main.lifted_entries:
-            return Severity.WARNING, f"is approved with an exception{bundle}"
+                ratification += f"; {names_text(objectors)} rejected its ratification"
+            return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{ratification}"
         case ReleaseState.APPROVED:
-            return Severity.PROVED, f"is approved{bundle}"
+            return _approved_text(record, main, viewer, bundle)
         case _:
             return _stopped_text(record, main, until)
+
+
+def _pending_ratification_clause(record: ReleaseRecord, viewer: Viewer) -> str:
+    """Return a clause such as ``; waiting for bob to ratify it``, or an empty string if nobody is awaited."""
+    if ratification_text(record):
+        return "; someone must request its ratification"
+
+    for request in record.requests:
+        if request.ratifies and request.pending_approvers:
+            return f"; waiting {_awaited_approvers_text(request, viewer, limit=4)} to ratify it"
+    return ""
+
+
+def _approved_text(
+    record: ReleaseRecord, main: RequestRecord, viewer: Viewer, bundle: str
+) -> tuple[Severity, str]:
+    """Describe a regular approval with its most important caveat. ``bundle`` is a clause about the bundle."""
+    if is_being_stopped(record):
+        return Severity.WARNING, f"is still valid{bundle}"
+
+    warnings = record.verdict.critical_count + record.verdict.warning_count
+    if main.overrides:
+        vetoers = names_text(main.overrides, you=viewer.name)
+        accepted = f" with {count_text(warnings, 'warning')}" if warnings > 1 else ""
+        return Severity.WARNING, f"is approved{accepted} after a veto by {vetoers}{bundle}"
+
+    if warnings == 1 and main.findings[0].finding == MISSING_FINDINGS:
+        return Severity.WARNING, f"is approved{bundle}; some signed findings are unavailable here"
+    if warnings:
+        return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
+    if main.waivers or main.lifted_entries:
+        return Severity.WARNING, f"is approved with an exception{bundle}"
+    return Severity.PROVED, f"is approved{bundle}"
 
 
 def interrupted_requests(record: ReleaseRecord) -> list[RequestRecord]:
@@ -154,13 +168,14 @@ def lapse_text(record: ReleaseRecord) -> str:
 
 def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) -> tuple[Severity, str]:
     """Describe the status of a single request for a release, such as a pending revocation."""
-    name = f"{record.product} {record.version}"
-    if request.is_open and request.action is Action.BREAK_GLASS:
-        return Severity.WARNING, f"Emergency: {name} {_waiting_text(record, request, viewer, brief=False)}."
     name = request_name(record, request)
-    if request.is_open:
-        return Severity.WAITING, f"{name} {_waiting_text(record, request, viewer, brief=False)}."
-    return Severity.FACT, f"{name} {_ended_text(request)}."
+    if not request.is_open:
+        return Severity.FACT, f"{name} {_ended_text(request)}."
+
+    waiting = _waiting_text(record, request, viewer, brief=False)
+    if request.action is Action.BREAK_GLASS:
+        return Severity.WARNING, f"Emergency: {record.product} {record.version} {waiting}."
+    return Severity.WAITING, f"{name} {waiting}."
 
 
 def ended_headline(record: ReleaseRecord, request: RequestRecord) -> str:
@@ -182,6 +197,7 @@ def ratification_text(record: ReleaseRecord) -> str | None:
     until = record.verdict.ratify_by
     if until is None or not any(step.action is PendingAction.RATIFY for step in record.next_steps):
         return None
+
     outlook = f"Unless the regular approvers ratify it by {time_text(until)}, it expires."
     return f"Someone must request the ratification of {record.product} {record.version}. {outlook}"
 
@@ -193,24 +209,28 @@ def _ended_text(request: RequestRecord, *, with_cause: bool = True) -> str:
 
 
 def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:
-    if request.veto_deadline is not None and request.will_publish:
-        return f"will be published on {time_text(request.veto_deadline)} unless someone vetoes it"
     if request.veto_deadline is not None:
-        outcome = f". If no one vetoes it, its bundle will be ready after that time, {_ONCE_WITNESSED}"
-        return f"can be vetoed until {time_text(request.veto_deadline)}{'' if brief else outcome}"
+        veto_deadline = time_text(request.veto_deadline)
+        if request.will_publish:
+            return f"will be published on {veto_deadline} unless someone vetoes it"
+        if brief:
+            return f"can be vetoed until {veto_deadline}"
+        outcome = f"If no one vetoes it, its bundle will be ready after that time, {_ONCE_WITNESSED}"
+        return f"can be vetoed until {veto_deadline}. {outcome}"
+
     if request.is_in_veto_window:
         return "has reached its quorum, and can take effect at any moment unless someone vetoes it"
+
     remaining = distance_text(request.deadline, at=record.as_of, if_close="within a minute")
     deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
     if not request.pending_approvers:
         return f"is still open, but no one is left who can approve it{deadline}"
+
     awaited = _awaited_approvers_text(request, viewer, limit=4)
     if request.action is Action.BREAK_GLASS:
-        return (
-            f"needs approval now; waiting {awaited}"
-            if brief
-            else f"needs approval now. It is waiting {awaited}"
-        )
+        if brief:
+            return f"needs approval now; waiting {awaited}"
+        return f"needs approval now. It is waiting {awaited}"
     return f"is waiting {awaited}{deadline}"
 
 
@@ -226,30 +246,46 @@ def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LIS
 def _awaited_approvers_text(request: RequestRecord, viewer: Viewer, *, limit: int) -> str:
     roles = [role for role in request.roles if role.pending_approvers and role.missing > 0]
     pending = request.pending_approvers
-    if len({role.pending_approvers for role in roles}) < 2 or len(pending) <= request.missing:
+    approvers_by_role = [role.pending_approvers for role in roles]
+
+    roles_have_same_approvers = len(set(approvers_by_role)) < 2
+    needs_everyone = len(pending) <= request.missing
+    if roles_have_same_approvers or needs_everyone:
         return awaited_text(pending, request.missing, viewer, limit=limit)
-    if sum(len(role.pending_approvers) for role in roles) > limit:
+
+    has_too_many_names = sum(map(len, approvers_by_role)) > limit
+    if has_too_many_names:
         you = " (you can approve)" if viewer.name in pending else ""
         return f"for {names_text(role.label for role in roles)}{you}"
-    parts = (awaited_text(role.pending_approvers, role.missing, viewer) for role in roles)
+
+    text = ", and ".join(awaited_text(role.pending_approvers, role.missing, viewer) for role in roles)
     # If an approver has several roles, someone else can take their seat, and so free them for another role.
-    others = sorted({*pending}.difference(*(role.pending_approvers for role in roles)))
-    also = f" ({names_text(others, 'or', you=viewer.name, limit=limit)} can also approve)" if others else ""
-    return ", and ".join(parts) + also
+    others = sorted(set(pending).difference(*approvers_by_role))
+    if others:
+        text += f" ({names_text(others, 'or', you=viewer.name, limit=limit)} can also approve)"
+    return text
 
 
 def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
     """Return the phrase that follows "waiting", such as ``for 2 approvals from you, bob, or carol``."""
     has_choice = missing < len(names)
-    count = f"{missing} approvals from " if has_choice and missing > 1 else ""
-    return f"for {count}{names_text(names, 'or' if has_choice else 'and', you=viewer.name, limit=limit)}"
+    listed = names_text(names, "or" if has_choice else "and", you=viewer.name, limit=limit)
+    if has_choice and missing > 1:
+        return f"for {missing} approvals from {listed}"
+    return f"for {listed}"
 
 
 def selector_text(record: ReleaseRecord, request: RequestRecord) -> str:
     """Return `` --request ID`` if a command cannot tell from the release alone that it means this request."""
-    releases = sum(other.action.releases for other in record.open_requests)
-    is_clear = releases <= 1 if request.action.releases else len(record.open_requests) == 1
-    return "" if is_clear or not request.is_open else f" --request {request.digest[7:19]}"
+    if not request.is_open:
+        return ""
+
+    if request.action.releases:
+        open_releases = [other for other in record.open_requests if other.action.releases]
+        is_clear = len(open_releases) <= 1
+    else:
+        is_clear = len(record.open_requests) == 1
+    return "" if is_clear else f" --request {request.digest[7:19]}"
 
 
 def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
@@ -260,6 +296,7 @@ def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
     """
     if not any(record.product in key.products for key in policy.release_keys):
         return None
+
     advice = f"Remove {record.product}@{record.version}.signatures from your download site and mirrors."
     return f"Tools such as GPG will still accept this release's signatures. {advice}"
 
@@ -268,6 +305,7 @@ def status_command(viewer: Viewer) -> tuple[str, str]:
     """Return a label with the updated status file's URL, its path, or the command that downloads it."""
     if viewer.status_url is not None:
         return "Your users learn of this from the status file at:", viewer.status_url
+
     label = "To inform your users, publish the updated status file"
     if viewer.status_file is not None:
         return f"{label}:", shell_quote(viewer.status_file)

@@ -37,11 +37,16 @@ def distance_text(then: datetime, *, at: datetime, if_close: str = "just now") -
     three days ahead is not "in 2 days" a minute later. Below two days or two hours, the next smaller unit is
     used, so that rounding up cannot make a close deadline look much later than it is.
     """
+    elapsed = at - then
+    remaining = then - at
     for unit, length in _UNITS:
-        if at - then >= length:
-            return f"{count_text((at - then) // length, unit)} ago"
-        if then - at >= (length if unit == "minute" else 2 * length):
-            return f"in {count_text(round((then - at) / length), unit)}"
+        if elapsed >= length:
+            return f"{count_text(elapsed // length, unit)} ago"
+
+        minimum = length if unit == "minute" else 2 * length
+        if remaining >= minimum:
+            return f"in {count_text(round(remaining / length), unit)}"
+
     return if_close
 
 

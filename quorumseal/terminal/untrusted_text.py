@@ -62,11 +62,13 @@ def script_of(letter: str) -> str:
     """Return the script of a letter or combining mark, or an empty string if the character is not allowed."""
     if letter.isascii():
         return "LATIN" if letter.isalpha() else ""
+
     full_name = name(letter, "")
     script = full_name.partition(" ")[0].partition("-")[0]
     is_plain_letter = category(letter)[0] in "LM" and normalize("NFKC", letter) == letter
     if is_invisible(letter) or script not in SCRIPTS or not is_plain_letter:
         return ""
+
     if script == "LATIN" and not any(low <= ord(letter) <= high for low, high in _LATIN_LETTERS):
         return ""
     if script == "HANGUL" and not full_name.startswith("HANGUL SYLLABLE"):
@@ -84,13 +86,15 @@ def is_mark_allowed(mark: str, base: str) -> bool:
 def lookalike_warning(word: str) -> str:
     """Return the reason why a word could be mistaken for another word, or an empty string if none applies."""
     scripts = {script for script in map(script_of, word) if script}
-    others = scripts - {"LATIN"}
-    if len(scripts) > 1 and not any(others <= together for together in _WRITTEN_TOGETHER):
+    non_latin = scripts - {"LATIN"}
+    if len(scripts) > 1 and not any(non_latin <= together for together in _WRITTEN_TOGETHER):
         return "mixed scripts: " + ", ".join(script.title() for script in sorted(scripts))
+
     letters = [letter for letter in word if letter.isalpha()]
     long_enough = len(letters) > 2 or len(letters) < len(word)
-    if others and long_enough and _LOOKS_LATIN.issuperset(letters):
-        return f"{min(others).title()} letters"
+    if non_latin and long_enough and _LOOKS_LATIN.issuperset(letters):
+        return f"{min(non_latin).title()} letters"
+
     return ""
 
 
@@ -113,9 +117,14 @@ def shell_quote(text: str) -> str:
 def _quote_for_unix(text: str) -> str:
     if _escape(text) == text:
         return shlex.quote(text)
+    return _ansi_c_quote(text)
+
+
+def _ansi_c_quote(text: str) -> str:
     # ANSI-C quoting ($'…') displays invisible and misleading characters as escape sequences, which the shell
     # converts back to the original bytes.
-    return "$'" + "".join(map(_escape_byte, os.fsencode(text))) + "'"
+    escaped = "".join(map(_escape_byte, os.fsencode(text)))
+    return f"$'{escaped}'"
 
 
 def quote_untrusted_name(text: str) -> str:
@@ -127,9 +136,14 @@ def quote_untrusted_name(text: str) -> str:
     part of the name looks like a sentence from Quorumseal.
     """
     quoted = _quote_for_unix(text)
-    if " " not in text or (quoted == f"'{text}'" and len(text) <= _MAX_UNBROKEN_CHARS):
+    if " " not in text:
         return quoted
-    return "$'" + "".join(map(_escape_byte, os.fsencode(text))).replace(" ", "\\x20") + "'"
+
+    has_plain_quotes = quoted == f"'{text}'"
+    if has_plain_quotes and len(text) <= _MAX_UNBROKEN_CHARS:
+        return quoted  # ``layout.wrap`` does not break at the spaces inside such quotes.
+
+    return _ansi_c_quote(text).replace(" ", "\\x20")
 
 
 def _escape_byte(byte: int) -> str:
@@ -141,13 +155,18 @@ def _escape_byte(byte: int) -> str:
 def visible(text: str, *, limit: int = MAX_UNTRUSTED_CHARS) -> str:
     """Escape untrusted text for display on one line, and truncate it after ``limit`` input characters."""
     line = _escape(text[:limit])
-    rest = len(text) - limit
-    return line if rest <= 0 else f"{line}⟨… {rest} more character{'s' if rest > 1 else ''}⟩"
+    omitted = len(text) - limit
+    if omitted <= 0:
+        return line
+
+    noun = "characters" if omitted > 1 else "character"
+    return f"{line}⟨… {omitted} more {noun}⟩"
 
 
 def _escape(text: str) -> str:
     if _PLAIN_ASCII.fullmatch(text):
         return text
+
     shown = "".join(_annotate_lookalikes(_escape_characters(text)))
     if any(script_of(letter) in RIGHT_TO_LEFT for letter in shown):
         return f"⟨right-to-left⟩{shown}⟨end⟩"
@@ -163,19 +182,29 @@ def _escape_characters(text: str) -> Iterator[str]:
             marks += 1
             is_allowed = bool(base) and marks <= _MAX_CONSECUTIVE_MARKS and is_mark_allowed(character, base)
             composed = normalize("NFC", base + character)
-            base = composed if len(composed) == 1 else base
+            if len(composed) == 1:
+                base = composed
         else:
             script = script_of(character)
             base = character if script else ""
             marks = 0
             is_allowed = " " <= character <= "~" or bool(script) or character in PUNCTUATION
+
         yield character if is_allowed else f"⟨U+{ord(character):04X}⟩"
 
 
 def _annotate_lookalikes(pieces: Iterator[str]) -> Iterator[str]:
     """Yield the escaped text, adding an annotation after each word that could be mistaken for another."""
-    for is_word, run in groupby(pieces, key=lambda piece: len(piece) == 1 and category(piece)[0] in "LMN"):
+    for is_word, run in groupby(pieces, key=_is_word_character):
         text = "".join(run)
         yield text
-        if is_word and not text.isascii() and (warning := lookalike_warning(text)):
+
+        if not is_word or text.isascii():
+            continue
+        if warning := lookalike_warning(text):
             yield f"⟨{warning}⟩"
+
+
+def _is_word_character(piece: str) -> bool:
+    """Return whether a piece of escaped text is a single letter, combining mark, or digit."""
+    return len(piece) == 1 and category(piece)[0] in "LMN"
