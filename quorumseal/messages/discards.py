@@ -15,12 +15,15 @@ def loss_texts(losses: Sequence[Loss]) -> list[str]:
     """Return a phrase for each loss. The list is never cut, because an attacker could pad it to hide one."""
     texts = [_loss_text(loss) for loss in losses if loss.kind != "other"]
     others = len(losses) - len(texts)
-    return texts + ([count_text(others, "routine log entry", "routine log entries")] if others else [])
+    if others:
+        texts.append(count_text(others, "routine log entry", "routine log entries"))
+    return texts
 
 
 def _loss_text(loss: Loss) -> str:
     release = loss.release.replace("@", " ", 1)
     mark = " (confirmed)" if loss.is_confirmed else ""
+
     if loss.kind == "policy":
         return "a policy"
     if loss.kind == "block":
@@ -31,4 +34,6 @@ def _loss_text(loss: Loss) -> str:
         return f"{loss.signer}'s rejection of {release}{mark}"
     if loss.action in _OUTCOMES:
         return f"{_OUTCOMES[loss.action]} {release}{mark}"
-    return f"the release of {release}{' (it has a bundle)' if loss.is_confirmed else ''}"
+
+    bundle = " (it has a bundle)" if loss.is_confirmed else ""
+    return f"the release of {release}{bundle}"

@@ -548,20 +548,26 @@ def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingErr
         return error
     if isinstance(error, PolicyError):
         return explain_policy_error(error, option)
-    code = error.code
-    facts = error.facts
-    texts = _DEFAULT_FACTS | {name: _number_or_text(name, fact) for name, fact in facts.items()}
-    row = error.code_and_cause if fill_row(EXPLANATIONS, error.code_and_cause, texts) else code
-    reason, next_step, *_ = fill_row(EXPLANATIONS, row, texts) or _UNKNOWN
+
+    texts = _DEFAULT_FACTS | {name: _number_or_text(name, fact) for name, fact in error.facts.items()}
+    row_code = error.code
+    if fill_row(EXPLANATIONS, error.code_and_cause, texts):
+        row_code = error.code_and_cause
+    reason, next_step, *_ = fill_row(EXPLANATIONS, row_code, texts) or _UNKNOWN
+
     # A coordinator's claim, such as "You have already approved", must not look like a locally verified fact.
-    if isinstance(error, CoordinatorError) and row not in ABOUT_COORDINATOR:
+    if isinstance(error, CoordinatorError) and row_code not in ABOUT_COORDINATOR:
         reason = f"The coordinator refused: {reason}"
-    safe_facts = {
-        name: text for name, text in facts.items() if isinstance(text, str) and _SAFE_ARGUMENT.fullmatch(text)
-    }
-    _, _, *arguments = fill_row(EXPLANATIONS, row, texts | _PLACEHOLDERS | safe_facts) or _UNKNOWN
+
+    # The user will paste the command into a shell, so only a safe fact may replace a placeholder.
+    command_texts = texts | _PLACEHOLDERS
+    for name, fact in error.facts.items():
+        if isinstance(fact, str) and _SAFE_ARGUMENT.fullmatch(fact):
+            command_texts[name] = fact
+    _, _, *arguments = fill_row(EXPLANATIONS, row_code, command_texts) or _UNKNOWN
+
     command = f"quorumseal {arguments[0]}{option}" if arguments else ""
-    return UserFacingError(code, reason, next_step, command=command, facts=facts)
+    return UserFacingError(error.code, reason, next_step, command=command, facts=error.facts)
 
 
 def _number_or_text(name: str, fact: Fact) -> str:

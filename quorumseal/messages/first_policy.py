@@ -38,14 +38,17 @@ def describe_first_policy(root: Root, policy: Policy, *, at: datetime) -> list[L
     settings = PolicySettings(jobs=config.settings.jobs, targets=config.settings.targets)
     default = suggest_policy_config(root.organization, sorted(products_of(policy)), config.people, settings)
     omitted = {"Administrators", *_list_default_rows(config, default)}
-    return [
+
+    rows = [
         ("People", _people_text(policy)),
         *describe_machines(policy),
         *_describe_rules(config, default),
         *(row for row in describe_settings(root, policy) if row[0] not in omitted),
         ("Changes", f"This policy can be changed by {root_text(root)}."),
-        *([] if policy.expires == default_expiry(at) else [("Expires", expiry_text(policy.expires))]),
     ]
+    if policy.expires != default_expiry(at):
+        rows.append(("Expires", expiry_text(policy.expires)))
+    return rows
 
 
 def _list_default_rows(config: PolicyConfig, default: PolicyConfig) -> Iterator[str]:
@@ -67,20 +70,27 @@ def _people_text(policy: Policy) -> str:
     for signer in policy.signers:
         if not signer.machine:
             names_with[roles_text(signer)].append(signer.name)
+
     separator = ", " if len(names_with) == len(policy.persons) else "; "
     return separator.join(f"{', '.join(names)} ({roles})" for roles, names in names_with.items())
 
 
 def _describe_rules(config: PolicyConfig, default: PolicyConfig) -> Iterator[Line]:
-    usual = {rule.action: rule for rule in default.rules}
+    default_rules = {rule.action: rule for rule in default.rules}
     for action, label in _LABELS.items():
+        default_rule = default_rules[action]
         rules = [rule for rule in config.rules if rule.action is action]
-        if rules == [usual[action]]:
-            yield from ((label, text) for text in _default_rule_texts(usual[action], config))
+        if rules == [default_rule]:
+            for text in _default_rule_texts(default_rule, config):
+                yield label, text
             continue
-        yield from ((label, f"For {all_of(rule.products)}: {rule_text(rule)}") for rule in rules)
-        if others := usual[action].products.difference(*(rule.products for rule in rules)):
-            yield label, f"This is not possible for {all_of(others, 'or')}."
+
+        for rule in rules:
+            yield label, f"For {all_of(rule.products)}: {rule_text(rule)}"
+
+        without_rule = default_rule.products.difference(*(rule.products for rule in rules))
+        if without_rule:
+            yield label, f"This is not possible for {all_of(without_rule, 'or')}."
 
 
 def _default_rule_texts(rule: Rule, config: PolicyConfig) -> Iterable[str]:

@@ -42,7 +42,9 @@ def key_text(key: Key) -> str:
         return f"{key.id} (unusable: {visible(f'{key.scheme} {key.application}')})"
     if key.is_passkey:
         return f"{fingerprint(key)} (passkey at {visible(key.application or '')})"
-    return fingerprint(key) + (" (security key)" if key.application else "")
+    if key.application:
+        return f"{fingerprint(key)} (security key)"
+    return fingerprint(key)
 
 
 def release_key_text(listed: ReleaseKey) -> str:
@@ -52,7 +54,11 @@ def release_key_text(listed: ReleaseKey) -> str:
 
 def former_key_text(key: tuple[str, Key] | str) -> str:
     """Describe a revoked key, given either its owner and the key, or only its ID if it was never listed."""
-    return f"{key} (never listed)" if isinstance(key, str) else f"{fingerprint(key[1])} of {key[0]}"
+    if isinstance(key, str):
+        return f"{key} (never listed)"
+
+    owner, listed_key = key
+    return f"{fingerprint(listed_key)} of {owner}"
 
 
 def format_verification_code(digest: str) -> str:
@@ -83,8 +89,11 @@ def quorum_text(quorum: Sequence[RoleRequirement]) -> str:
     if not any(required.checks for required in quorum):
         if roles == [EVERYONE]:
             return f"any {count_text(quorum[0].threshold, 'person', 'people')}"
-        if len(roles) > 1 and EVERYONE not in roles and all(required.threshold == 1 for required in quorum):
+
+        has_several_named_roles = len(roles) > 1 and EVERYONE not in roles
+        if has_several_named_roles and all(required.threshold == 1 for required in quorum):
             return f"1 approval each from {all_of(roles)}"
+
     return all_of(map(_requirement_text, quorum))
 
 
@@ -97,29 +106,42 @@ def _requirement_text(required: RoleRequirement) -> str:
 
 def _named(names: Set[str], noun: str) -> str:
     """Return a phrase such as "the security role" or "the sbom and scan checks"."""
-    return f"the {all_of(names)} {noun}{'s' if len(names) > 1 else ''}"
+    ending = "s" if len(names) > 1 else ""
+    return f"the {all_of(names)} {noun}{ending}"
 
 
 def _members_text(roles: Set[str]) -> str:
     """Return the subject of a sentence about the members of any of the given roles."""
-    others = f"{all_of(roles - {EVERYONE}, 'or')} role"
+    if not roles:
+        return "No one"
+    if roles == {EVERYONE}:
+        return "Anyone on the team"
+
+    named_roles = all_of(roles - {EVERYONE}, "or")
     if EVERYONE in roles:
-        return "Anyone on the team" + (f" or in the {others}" if len(roles) > 1 else "")
-    return f"The {others}" if roles else "No one"
+        return f"Anyone on the team or in the {named_roles} role"
+    return f"The {named_roles} role"
 
 
 def rule_text(rule: Rule) -> str:
     """Describe every field of a rule in complete sentences, except for its action and products."""
+    sentences = []
+    if rule.duration:
+        sentences.append(_TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.duration)))
+
     requester = "who can include" if rule.requester_counts else "not counting"
-    requesters_veto = rule.veto == rule.requesters
-    sentences = [
-        _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.duration)) if rule.duration else None,
-        f"Requires {quorum_text(rule.quorum)}, {requester} the requester.",
-        f"{_members_text(rule.requesters)} can request {'or veto ' if requesters_veto else ''}it.",
-        f"{_members_text(rule.veto)} can veto it." if rule.veto and not requesters_veto else None,
-        f"A request can waive {_named(rule.waivable, 'check')}." if rule.waivable else None,
-    ]
-    return " ".join(filter(None, sentences))
+    sentences.append(f"Requires {quorum_text(rule.quorum)}, {requester} the requester.")
+
+    if rule.veto == rule.requesters:
+        sentences.append(f"{_members_text(rule.requesters)} can request or veto it.")
+    else:
+        sentences.append(f"{_members_text(rule.requesters)} can request it.")
+        if rule.veto:
+            sentences.append(f"{_members_text(rule.veto)} can veto it.")
+
+    if rule.waivable:
+        sentences.append(f"A request can waive {_named(rule.waivable, 'check')}.")
+    return " ".join(sentences)
 
 
 def _request_text(rule: Rule) -> str:
@@ -129,10 +151,15 @@ def _request_text(rule: Rule) -> str:
 
 def _signer_text(signer: Signer) -> str:
     """Return a phrase such as "a signer with the security role"."""
-    implicit = set() if signer.machine else {EVERYONE}
-    roles = _named(signer.roles - implicit, "role") if signer.roles - implicit else "no role"
-    exception = "" if implicit <= signer.roles else f" (excluded from the {EVERYONE} role)"
-    return f"a {'machine signer' if signer.machine else 'signer'} with {roles}{exception}"
+    # People normally have the role that stands for everyone, so only its absence is worth mentioning.
+    shown_roles = signer.roles if signer.machine else signer.roles - {EVERYONE}
+    roles = _named(shown_roles, "role") if shown_roles else "no role"
+
+    if signer.machine:
+        return f"a machine signer with {roles}"
+    if EVERYONE not in signer.roles:
+        return f"a signer with {roles} (excluded from the {EVERYONE} role)"
+    return f"a signer with {roles}"
 
 
 def root_text(root: Root) -> str:
@@ -180,15 +207,22 @@ def target_text(target: Target) -> str:
     if target.staging:
         files = f"the image of {target.product} from {target.staging}"
     place = f" to {target.location}" if target.location else ""
-    tags = " The monitor ignores new tags that fit no approved version." if target.tags_start_requests else ""
+
     if target.publisher is None:
-        emergencies = " The monitor accepts break-glass releases there." if target.break_glass else ""
-        return f"No publisher delivers {files}{place}.{emergencies}{tags}"
-    when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
-    emergencies = " Emergency releases are not published there."
-    if target.break_glass:
-        emergencies = " Emergency releases are published too, which cannot be undone."
-    return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}{tags}"
+        sentences = [f"No publisher delivers {files}{place}."]
+        if target.break_glass:
+            sentences.append("The monitor accepts break-glass releases there.")
+    else:
+        when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
+        sentences = [f"When {when}, {target.publisher} delivers {files}{place}."]
+        if target.break_glass:
+            sentences.append("Emergency releases are published too, which cannot be undone.")
+        else:
+            sentences.append("Emergency releases are not published there.")
+
+    if target.tags_start_requests:
+        sentences.append("The monitor ignores new tags that fit no approved version.")
+    return " ".join(sentences)
 
 
 def unconfirmed_texts(publisher: LaggingAgent) -> tuple[str, str]:

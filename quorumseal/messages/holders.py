@@ -24,11 +24,12 @@ def describe_waits(
     waiting: Mapping[str, Sequence[AwaitedHolder]], opening: str = "The"
 ) -> list[HoldersAwaitedError]:
     """Describe ``ReleaseKeyStatus.waiting``, with one error for all signatures with the same cause."""
-    subjects: dict[tuple[AwaitedHolder, ...], list[str]] = {}
+    names_by_cause: dict[tuple[AwaitedHolder, ...], list[str]] = {}
     for subject, holders in waiting.items():
         name = subject.replace("@", " ") if "@" in subject else f"{subject}'s public key files"
-        subjects.setdefault(tuple(holders), []).append(name)
+        names_by_cause.setdefault(tuple(holders), []).append(name)
+
     return [
         HoldersAwaitedError(holders, f"{opening} signing of {names_text(names)}")
-        for holders, names in subjects.items()
+        for holders, names in names_by_cause.items()
     ]

@@ -79,13 +79,23 @@ def summary_text(changes: Sequence[PolicyChange]) -> str:
 
     The summary has no fingerprints, because a signer must get those from the keys' owners.
     """
-    rekeyed = {item.about for item in changes if "purpose" in item.facts or item.kind == "passkey_added"}
-    rekeyed -= {item.about for item in changes if item.kind in ("signer_added", "signer_removed")}
-    main = (
-        item for item in changes if "key" not in item.facts and item.kind not in ("root_renewed", "witnesses")
-    )
-    texts = [*([f"Change the keys of {all_of(rekeyed)}."] if rekeyed else []), *map(change_text, main)]
-    return " ".join([*texts[:2], f"({count_text(len(changes), 'change')} in total)"])
+    rekeyed = {
+        change.about for change in changes if "purpose" in change.facts or change.kind == "passkey_added"
+    }
+    added_or_removed = {
+        change.about for change in changes if change.kind in ("signer_added", "signer_removed")
+    }
+    rekeyed -= added_or_removed
+
+    sentences = []
+    if rekeyed:
+        sentences.append(f"Change the keys of {all_of(rekeyed)}.")
+    for change in changes:
+        if "key" not in change.facts and change.kind not in ("root_renewed", "witnesses"):
+            sentences.append(change_text(change))
+
+    total = f"({count_text(len(changes), 'change')} in total)"
+    return " ".join([*sentences[:2], total])
 
 
 def changes_to_json(changes: Iterable[PolicyChange]) -> list[dict[str, object]]:

@@ -177,6 +177,8 @@ def explain_policy_error(error: PolicyError, option: str = "") -> UserFacingErro
     """Return an error's message. ``option``, such as `` --home DIR``, is appended to a suggested command."""
     templates = ERROR_TEMPLATES[error.problem.kind]
     reason, next_step, *arguments = (fill_template(template, error.problem.facts) for template in templates)
-    next_step += _UNBLOCK_HINT if error.revokes_blocked_keys else ""
+    if error.revokes_blocked_keys:
+        next_step += _UNBLOCK_HINT
+
     command = f"quorumseal {arguments[0]}{option}" if arguments else ""
     return UserFacingError(error.code, reason, next_step, command=command)

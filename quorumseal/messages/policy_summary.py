@@ -54,15 +54,20 @@ def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
         yield "Settings", "This version cannot read the settings. Upgrade Quorumseal to see the whole policy."
     else:
         yield from _describe_readable_settings(settings)
-    yield from (("Release key", formatting.release_key_text(listed)) for listed in policy.release_keys)
+
+    for release_key in policy.release_keys:
+        yield "Release key", formatting.release_key_text(release_key)
     for product, key in threshold_keys_of(policy).items():
         yield "Key shares", f"The key for {product} signs only with the shares of {all_of(key.holders)}."
+
     witnesses = witnesses_of(policy)
-    agents = f"the agent of {all_of(witnesses.names, 'or')}"
-    if witnesses.threshold != 1:
+    if witnesses.threshold == 1:
+        agents = f"the agent of {all_of(witnesses.names, 'or')}"
+    else:
         agents = f"the agents of {formatting.threshold_text(witnesses)}"
     purpose = "This prevents the coordinator from rewriting the log unnoticed."
     yield "Witnesses", f"Before a release is valid, {agents} must verify and cosign the log. {purpose}"
+
     yield "Administrators", f"Every part of this policy can be changed by {formatting.root_text(root)}."
     if offline := offline_keys_of(root, policy):
         yield "Offline keys", f"The everyday keys of {all_of(offline)} cannot sign policy changes."
@@ -74,14 +79,19 @@ def list_keys(root: Root, policy: Policy, blocked: Set[str], owners: Owners) -> 
     def text_of(key: Key) -> str:
         return key_text(key) + (" (blocked)" if key.id in blocked else "")
 
-    offline = offline_keys_of(root, policy)
-    return [
-        *((signer.name, text_of(key)) for signer in policy.signers for key in signer.keys),
-        *((f"{name} (offline)", text_of(key)) for name, keys in offline.items() for key in keys),
-        *((f"{agent_key.name}'s agent", text_of(agent_key.key)) for agent_key in agent_keys_of(policy)),
-        ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
-        *(("revoked", formatting.former_key_text(owners.get(key.id, key.id))) for key in policy.revoked_keys),
-    ]
+    rows: list[Line] = []
+    for signer in policy.signers:
+        rows += [(signer.name, text_of(key)) for key in signer.keys]
+    for name, keys in offline_keys_of(root, policy).items():
+        rows += [(f"{name} (offline)", text_of(key)) for key in keys]
+    rows += [(f"{agent_key.name}'s agent", text_of(agent_key.key)) for agent_key in agent_keys_of(policy)]
+
+    rows.append(("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"))
+
+    for revoked in policy.revoked_keys:
+        former_key = owners.get(revoked.id, revoked.id)
+        rows.append(("revoked", formatting.former_key_text(former_key)))
+    return rows
 
 
 def roles_text(signer: Signer) -> str:
@@ -104,28 +114,33 @@ def _machine_text(machine: Signer, policy: Policy) -> str:
 def _describe_rules(policy: Policy) -> Iterator[Line]:
     for products in dict.fromkeys(rule.products for rule in policy.rules):
         yield "Products", all_of(products)
-        rules = (rule for rule in policy.rules if rule.products == products)
-        yield from ((f"  {rule.action.capitalize()}", rule_text(rule)) for rule in rules)
+        for rule in policy.rules:
+            if rule.products == products:
+                yield f"  {rule.action.capitalize()}", rule_text(rule)
 
 
 def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     for target in settings.targets or ():
         yield "Target", f"{target.name}: {formatting.target_text(target)}"
+
     extensions = count_text(settings.max_extensions, "extension")
     yield "Deadline", f"{duration_text(settings.deadline)}, with up to {extensions}."
+
     emergencies = (
         f"At most {settings.break_glass_per_quarter:,} per product and quarter. Each waits "
         f"{duration_text(settings.veto_window)} if it can be vetoed, and needs an incident report within "
         f"{duration_text(settings.report_within)}."
     )
     yield "Emergencies", emergencies
-    yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())
-    yield from (("CI job", f"{ci_text(job)}.") for job in settings.jobs or ())
+
+    for source in settings.sources or ():
+        yield "Source", f"{formatting.source_text(source)}."
+    for job in settings.jobs or ():
+        yield "CI job", f"{ci_text(job)}."
     for host, accounts in groupby(settings.accounts or (), key=lambda account: account.host):
-        yield (
-            "CI accounts",
-            f"At {host}, {all_of(f'{account.name} is {account.number}' for account in accounts)}.",
-        )
+        account_ids = all_of(f"{account.name} is {account.number}" for account in accounts)
+        yield "CI accounts", f"At {host}, {account_ids}."
+
     if settings.status_url:
         yield "Status URL", f"New trust files check for revocations at {settings.status_url}"
     if settings.shipped:

@@ -27,23 +27,26 @@ _MAX_REVOCATION_BYTES: Final = 96 << 10
 
 def find_size_warning(state: LogState) -> UserFacingError | None:
     """Return a warning whose code says how full the status file is, or None if it has plenty of room."""
-    size = state.status_bytes
-    releases = (MAX_STATUS_BYTES[Action.RELEASE] - size) // RELEASE_BYTES
     if state.revocation_bytes + _MAX_REVOCATION_BYTES > MAX_REVOCATION_BYTES_PER_POLICY:
         reason = "The active policy's quota for revocations is nearly used up, so revocations may be refused"
         return UserFacingError(
             REVOCATIONS_REFUSED, reason, RENEW_HINT, command="quorumseal policy edit --renew"
         )
+
+    size = state.status_bytes
     if size <= STATUS_WARNING_BYTES:
         return None
-    if releases > 0:
+
+    releases_left = (MAX_STATUS_BYTES[Action.RELEASE] - size) // RELEASE_BYTES
+    if releases_left > 0:
         code = "status.large"
-        effect = f"it has room for only {count_text(releases, 'more release')}"
+        effect = f"it has room for only {count_text(releases_left, 'more release')}"
     elif size + _MAX_REVOCATION_BYTES <= MAX_STATUS_BYTES[Action.REVOKE]:
         code = "status.releases_refused"
         effect = "the coordinator refuses releases to keep room for revocations"
     else:
         code = REVOCATIONS_REFUSED
         effect = "the coordinator refuses releases and may refuse revocations"
+
     reason = f"The status file has reached {size / MIB:.1f} MiB, so {effect}"
     return UserFacingError(code, reason, RETIRE_HINT, command=f"quorumseal {RETIRE_COMMAND}")
