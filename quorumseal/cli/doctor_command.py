@@ -60,12 +60,16 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     examined = {program.name: _examine(program, directory) for program, directory in _find_programs(options)}
-    healthy = all(result.severity is not Severity.CRITICAL for found in examined.values() for result in found)
+    severities = {result.severity for results in examined.values() for result in results}
+    healthy = Severity.CRITICAL not in severities
+
     if options.json:
-        print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
+        reports = {name: plain(results) for name, results in examined.items()}
+        print_json({"healthy": healthy, **reports})
     else:
-        for name, found in examined.items():
-            _draw(name, found)
+        for name, results in examined.items():
+            _draw(name, results)
+
     return ExitCode.DONE if healthy else ExitCode.REFUSED
 
 
@@ -74,34 +78,40 @@ def _find_programs(options: Options) -> list[tuple[_Program, Path]]:
         return [(_AGENT, Path(options.home))]
     if options.data_dir:
         return [(_COORDINATOR, Path(options.data_dir))]
+
     defaults = [(program, program.default_directory) for program in (_COORDINATOR, _AGENT)]
-    found = [(program, path) for program, path in defaults if os.path.exists(path / f"{program.name}.toml")]
-    if found:
-        return found
+    present = [(program, path) for program, path in defaults if os.path.exists(path / f"{program.name}.toml")]
+    if present:
+        return present
+
     places = " or ".join(shell_quote(str(directory)) for _, directory in defaults)
     next_step = "Specify an agent home directory with --home, or a data directory with --data-dir."
     raise UserFacingError("usage.arguments", f"No agent or coordinator was found in {places}", next_step)
 
 
 def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
-    found: list[DiagnosticResult] = []
+    results: list[DiagnosticResult] = []
     try:
         if program is _COORDINATOR:
             check_unix("The coordinator")
             check_installed(ALL_LIBRARIES, "The coordinator")
         else:
             check_installed(AIR_GAPPED_LIBRARIES, "The agent")
+
         checks = load_doctor_checks(program.name)
-        found.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
+        results.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
     except QuorumsealError as failure:
-        found.append(result_from_error(failure))
-    return list(dict.fromkeys(found))  # Several checks can fail for one reason, such as a missing key file.
+        results.append(result_from_error(failure))
+
+    return list(dict.fromkeys(results))  # Several checks can fail for one reason, such as a missing key file.
 
 
-def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
+def _draw(name: str, results: Sequence[DiagnosticResult]) -> None:
+    problems = [result for result in results if result.severity is Severity.CRITICAL]
+    warnings = [result for result in results if result.severity is Severity.WARNING]
+    passed = [result for result in results if result not in problems + warnings]
+
     screen = Screen(sys.stdout)
-    problems = [result for result in found if result.severity is Severity.CRITICAL]
-    warnings = [result for result in found if result.severity is Severity.WARNING]
     if problems:
         screen.say(Severity.CRITICAL, f"The {name} has {count_text(len(problems), 'problem')}.")
     elif warnings:
@@ -110,7 +120,7 @@ def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
         )
     else:
         screen.say(Severity.FACT, f"No problems were found with the {name}.")
-    passed = [result for result in found if result not in problems + warnings]
+
     # The first problem is printed last, so that the output ends with the step that the user should take next.
     for result in (*passed, *warnings, *reversed(problems)):
         screen.say(result.severity, result.message, indent=GAP)

@@ -95,7 +95,14 @@ def home_option(typed: Sequence[str]) -> str:
     Returns:
         The shell-quoted option with a leading space, or an empty string if the option was not given.
     """
-    parts = [
-        part for text in typed for part in (text.split("=", 1) if text.startswith("--home=") else [text])
-    ]
-    return next((f" --home {shell_quote(home)}" for name, home in pairwise(parts) if name == "--home"), "")
+    words: list[str] = []
+    for argument in typed:
+        if argument.startswith("--home="):
+            words.extend(argument.split("=", 1))
+        else:
+            words.append(argument)
+
+    for name, value in pairwise(words):
+        if name == "--home":
+            return f" --home {shell_quote(value)}"
+    return ""

@@ -39,6 +39,7 @@ def ask(prompt: str) -> str:
     if not can_ask():
         reason = "Cannot prompt for confirmation because standard input is not a terminal. Nothing was signed"
         raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
+
     discard_pending_input()
     sys.stderr.write(_wrapped(prompt))
     sys.stderr.flush()
@@ -47,7 +48,8 @@ def ask(prompt: str) -> str:
 
 def _wrapped(prompt: str) -> str:
     """Wrap a prompt, which the terminal would break inside a word. Four columns are left for the answer."""
-    return "\n".join(wrap(prompt.rstrip(), detect_output_style(sys.stderr, os.environ).width - 4)) + " "
+    width = detect_output_style(sys.stderr, os.environ).width - 4
+    return "\n".join(wrap(prompt.rstrip(), width)) + " "
 
 
 def is_confirmed(
@@ -69,13 +71,19 @@ def is_confirmed(
     """
     diff_choice = f'"d" to view {shows}, ' if show_diff else ""
     prompt = f'Type "{word}" to {verb}, {diff_choice}or press Enter to cancel: '
-    while (answer := ask(prompt).lower()) not in (word, "no", "n", ""):
+
+    while True:
+        answer = ask(prompt).lower()
+        if answer == word:
+            return True
+        if answer in ("no", "n", ""):
+            return False
+
         if answer == "d" and show_diff:
             show_diff()
         else:
             expected = 'the whole word "yes"' if word == "yes" else f'"{word}"'
             sys.stderr.write(f"That answer was not recognized. To {verb}, type {expected}.\n")
-    return answer == word
 
 
 def confirm(*, yes: bool, show_change: Callable[[], None] | None = None, shows: str = _DIFF) -> None:
@@ -100,14 +108,18 @@ def declined() -> UserFacingError:
 def read_passphrase(file: str | None, prompt: str) -> bytes:
     """Return the first line of ``file``. If ``file`` is None, prompt for a passphrase without echoing it."""
     if file is not None:
-        return read_bytes(file, _MAX_PASSPHRASE_BYTES).partition(b"\n")[0].removesuffix(b"\r")
+        first_line, _, _ = read_bytes(file, _MAX_PASSPHRASE_BYTES).partition(b"\n")
+        return first_line.removesuffix(b"\r")
+
     if not can_ask():
         reason = "Cannot prompt for the key's passphrase because standard input is not a terminal"
         next_step = "Run the command in a terminal, or set passphrase_file in the settings."
         raise UserFacingError("usage.no_terminal", reason, next_step)
+
     from getpass import getpass
 
     with suppress(EOFError):
+        passphrase = getpass(_wrapped(prompt))
         # Windows reports a character such as an emoji as two UTF-16 surrogates, which must be joined.
-        return getpass(_wrapped(prompt)).encode("utf-16", "surrogatepass").decode("utf-16").encode()
+        return passphrase.encode("utf-16", "surrogatepass").decode("utf-16").encode()
     raise declined()
