@@ -46,19 +46,22 @@ def find_files(
     # Exclusions are compared by path, not by inode or link target. Otherwise, an attacker could link the
     # bundle to a script in the directory, and that script would never be hashed.
     excluded_paths = set(map(os.path.abspath, excluded))
-    found: list[UnhashedFile] = []
+
+    files: list[UnhashedFile] = []
     for path in paths:
         if not os.path.isdir(path):
-            found.append(find_file(path))
+            files.append(find_file(path))
             continue
+
         _refuse_link(path)
         inside = [file for file in _walk(path) if os.path.abspath(file.path) not in excluded_paths]
         inside = [file for file in inside if os.path.basename(file.path) != ignored_name]
         if not inside:
             reason = f"The directory {shell_quote(path)} contains no files"
             raise UserFacingError("usage.file", reason, "Specify the release files, or their directory.")
-        found += sorted(inside, key=lambda file: os.fsencode(file.name_in_directory or ""))
-    return found
+        files += sorted(inside, key=lambda file: os.fsencode(file.name_in_directory or ""))
+
+    return files
 
 
 def find_file(path: str) -> UnhashedFile:
@@ -74,18 +77,22 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
     done = 0
     files = []
     buffer = memoryview(bytearray(_CHUNK_BYTES))
+
     try:
         for unhashed_file in found:
-            in_directory, digest = unhashed_file.name_in_directory is not None, hashlib.sha256()
+            digest = hashlib.sha256()
             with open_regular_file(unhashed_file.path, follow_link=False) as file:
                 while count := file.readinto(buffer):
                     digest.update(buffer[:count])
                     done += count
                     progress(done, total)
+
+            in_directory = unhashed_file.name_in_directory is not None
             path = unhashed_file.name_in_directory or unhashed_file.path.replace(os.sep, "/")
             files.append(ArtifactFile(path=path, sha256=digest.digest(), in_directory=in_directory))
     finally:
         progress(total, total)
+
     return tuple(files)
 
 

@@ -64,39 +64,55 @@ def find_artifacts(
     """
     directories = [path for path in named if os.path.isdir(path)]
     files = [find_file(path) for path in named if path not in directories]
-    hashed = [
-        HashedFile(artifact=_artifact_of(request, found, file.sha256), path=found.path, sha256=file.sha256)
-        for found, file in zip(files, hash_files(files, progress), strict=True)
-    ]
-    known = {file.artifact for file in hashed}
-    search_path = [
-        candidate
-        for directory in (*directories, *usual_directories)
-        for candidate in (os.path.join(directory, f"{request.product}@{request.version}"), directory)
-    ]
-    located = {
-        artifact: find_file(path)
-        for artifact in request.artifacts
-        if artifact.uri is None and artifact not in known and (path := _search(search_path, artifact.name))
-    }
-    digests = hash_files([*located.values()], progress)
-    return hashed + [
-        HashedFile(artifact=artifact, path=found.path, sha256=file.sha256)
-        for (artifact, found), file in zip(located.items(), digests, strict=True)
-    ]
+
+    # Match each file that the signer specified to an artifact.
+    copies = []
+    for file, hashed in zip(files, hash_files(files, progress), strict=True):
+        artifact = _artifact_of(request, file, hashed.sha256)
+        copies.append(HashedFile(artifact=artifact, path=file.path, sha256=hashed.sha256))
+
+    # Search the directories for the remaining artifacts.
+    known = {copy.artifact for copy in copies}
+    located = _locate_files(request, [*directories, *usual_directories], skipped=known)
+    hashes = hash_files(list(located.values()), progress)
+    for (artifact, file), hashed in zip(located.items(), hashes, strict=True):
+        copies.append(HashedFile(artifact=artifact, path=file.path, sha256=hashed.sha256))
+
+    return copies
 
 
-def _artifact_of(request: Request, found: UnhashedFile, sha256: bytes) -> Subject:
+def _locate_files(
+    request: Request, directories: Sequence[str], *, skipped: set[Subject]
+) -> dict[Subject, UnhashedFile]:
+    """Search the directories, by name, for each artifact that is neither an image nor in ``skipped``."""
+    search_path = []
+    for directory in directories:
+        release_directory = os.path.join(directory, f"{request.product}@{request.version}")
+        search_path += [release_directory, directory]
+
+    located = {}
+    for artifact in request.artifacts:
+        if artifact.uri is not None or artifact in skipped:
+            continue
+        if path := _search(search_path, artifact.name):
+            located[artifact] = find_file(path)
+    return located
+
+
+def _artifact_of(request: Request, local_file: UnhashedFile, sha256: bytes) -> Subject:
     """Return the artifact that a file represents: by name, else by hash, else the request's only file."""
-    path = found.path.replace(os.sep, "/")
+    path = local_file.path.replace(os.sep, "/")
     try:
         return match_files(request, [ArtifactFile(path=path, sha256=sha256)], renamed=True)[0]
     except QuorumsealError as error:
         files = [subject for subject in request.artifacts if subject.uri is None]
         by_name = [subject for subject in files if subject.digest.sha256.hex() == error.facts.get("approved")]
-        if by_name or len(files) == 1:
-            return (by_name or files)[0]
-    reason = f"{shell_quote(found.path)} is not part of {request.product} {request.version}"
+        if by_name:
+            return by_name[0]
+        if len(files) == 1:
+            return files[0]
+
+    reason = f"{shell_quote(local_file.path)} is not part of {request.product} {request.version}"
     raise UserFacingError("artifact.other", reason, "Specify the files of that release, or their directory.")
 
 
@@ -108,8 +124,13 @@ def _search(directories: Iterable[str], name: str) -> str | None:
     """
     check_usable_names([name])
     spellings = (name, normalize("NFC", name), normalize("NFD", name))
-    paths = (os.path.join(directory, spelling) for directory in directories for spelling in spellings)
-    return next(filter(os.path.isfile, paths), None)
+
+    for directory in directories:
+        for spelling in spellings:
+            path = os.path.join(directory, spelling)
+            if os.path.isfile(path):
+                return path
+    return None
 
 
 def check_not_manifest(path: str, sha256: bytes, name: str) -> None:
@@ -121,13 +142,16 @@ def check_not_manifest(path: str, sha256: bytes, name: str) -> None:
         name: The artifact name to show in the error.
     """
     with open_regular_file(path) as file:
-        if file.seek(0, 2) > MAX_MANIFEST_BYTES:
+        size = file.seek(0, os.SEEK_END)
+        if size > MAX_MANIFEST_BYTES:
             return
         file.seek(0)
         data = file.read(MAX_MANIFEST_BYTES)
+
     if hashlib.sha256(data).digest() != sha256:
         reason = f"{shell_quote(path)} changed while it was being read"
         raise UserFacingError("artifact.other", reason, "Run the command again.")
+
     if is_manifest(data):
         reason = (
             f"{quote_untrusted_name(name)} is the manifest of an image, whose layers would not be reviewed"
@@ -144,13 +168,23 @@ def is_manifest(data: bytes) -> bool:
     text = data.lstrip()
     if not text.startswith(b"{"):
         return False
+
     try:
         pairs, _end = _LENIENT_DECODER.raw_decode(text.decode(errors="replace"))
     except RecursionError:  # Go accepts deeper nesting than Python, so assume the worst.
         return True
     except ValueError:
         return False
-    parts = [part for name, part in pairs if name.casefold() in _MANIFEST_FIELDS]
-    items = [item for part in parts for item in (part if isinstance(part, list) else [part])]
-    objects = (item for item in items if isinstance(item, tuple))
-    return any(name.casefold() in _DIGEST_FIELDS for fields in objects for name, _ in fields)
+
+    for name, value in pairs:
+        if name.casefold() not in _MANIFEST_FIELDS:
+            continue
+        descriptors = value if isinstance(value, list) else [value]
+        if any(map(_has_digest_field, descriptors)):
+            return True
+    return False
+
+
+def _has_digest_field(value: object) -> bool:
+    """Return whether a value from ``_LENIENT_DECODER`` is a JSON object that has a field for a digest."""
+    return isinstance(value, tuple) and any(name.casefold() in _DIGEST_FIELDS for name, _ in value)
