@@ -57,13 +57,19 @@ class Bucket:
             from obstore.store import S3Store
         except ImportError:
             raise missing_library_error("Object storage", "obstore") from None
+
+        config: Any = {}
+        if settings.endpoint:
+            config["endpoint"] = settings.endpoint
+        if settings.region:
+            config["region"] = settings.region
+
         self.url = f"s3://{settings.location}"
         bucket, _, prefix = settings.location.partition("/")
-        given: Any = {name: value for name in ("endpoint", "region") if (value := getattr(settings, name))}
         self._store = S3Store(
             bucket,
             prefix=prefix or None,
-            config=given,
+            config=config,
             client_options={"timeout": REQUEST_TIMEOUT, "allow_http": settings.endpoint.startswith("http:")},
             retry_config={"max_retries": 2, "retry_timeout": REQUEST_TIMEOUT},
         )
@@ -78,7 +84,10 @@ class Bucket:
         with self._explaining_failures(), suppress(FileNotFoundError):
             size = self._store.head(name)["size"]
             end = min(size, offset + length)
-            return size, bytes(self._store.get_range(name, start=offset, end=end)) if offset < end else b""
+            if offset >= end:
+                return size, b""
+            content = self._store.get_range(name, start=offset, end=end)
+            return size, bytes(content)
         return None
 
     def delete(self, name: str) -> None:
@@ -88,14 +97,19 @@ class Bucket:
     def list(self, directory: str) -> dict[str, int]:
         """Return the size of every object below ``directory/`` by its full name."""
         with self._explaining_failures():
-            return {found["path"]: found["size"] for found in self._store.list(directory).collect()}
+            listing = self._store.list(directory).collect()
+            return {metadata["path"]: metadata["size"] for metadata in listing}
 
     def probe(self) -> None:
         """Write, read, and delete a small object, to detect a bucket that is full, read-only, or faulty."""
-        self.put(name := f"probe/{os.urandom(8).hex()}", content := os.urandom(16))
-        found = self.read(name, 0, len(content))
+        name = f"probe/{os.urandom(8).hex()}"
+        content = os.urandom(16)
+
+        self.put(name, content)
+        read_back = self.read(name, 0, len(content))
         self.delete(name)
-        if found != (len(content), content):
+
+        if read_back != (len(content), content):
             raise BucketError(f"{self.url} returned wrong bytes", "Check the service and its users.")
 
     @contextmanager

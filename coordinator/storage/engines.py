@@ -52,6 +52,7 @@ class Engines:
         self.file = file_of(database)
         self.postgresql = self.file is None
         self.connections = PostgresConnections(self.url)
+
         if self.file is None:
             pool = partial(self.connections.engine, max_overflow=0, pool_pre_ping=True)
             self._writes = pool(WRITE_TIMEOUTS, pool_size=4)
@@ -76,6 +77,7 @@ class Engines:
         # SQLite would keep writing to a deleted file, and the entries would vanish with the process.
         if self.file is not None and not self.file.exists():
             raise CannotWriteError("its file was deleted", "Stop the coordinator, and restore the database.")
+
         with self.translating_errors(), self._writes.begin() as connection:
             yield connection
 
@@ -90,8 +92,12 @@ class Engines:
     def check_free_space(self) -> None:
         """Make a temporary test write, and raise ``CannotWriteError`` if the database is full or down."""
         with self.writing_serialized() as connection:
-            # On SQLite, this forces a commit without changing any data.
-            connection.exec_driver_sql(_WRITE_PROBE if self.postgresql else "PRAGMA user_version = 0")
+            if self.postgresql:
+                connection.exec_driver_sql(_WRITE_PROBE)
+            else:
+                # This forces a commit without changing any data.
+                connection.exec_driver_sql("PRAGMA user_version = 0")
+
         if self.file is not None:
             try:
                 with TemporaryFile(dir=self.file.parent) as probe:
@@ -112,11 +118,13 @@ class Engines:
             original = getattr(error, "orig", None)
             reason = str(original or error).partition("\n")[0]
             sqlstate = getattr(original, "sqlstate", None)
+
             if sqlstate == _LOCK_TIMEOUT:
                 next_step = "Try again. If the error persists, end the old transaction in pg_stat_activity."
                 raise CannotWriteError("another PostgreSQL session has locked the log", next_step) from error
             if isinstance(error, _UNAVAILABLE) or sqlstate == _READ_ONLY:
                 raise CannotWriteError(reason) from error
+
             next_step = "Check the database's log for details."
             command = ""
             if getattr(original, "sqlite_errorcode", None) in _DAMAGED:
@@ -131,6 +139,7 @@ def read_url(database: str) -> URL:
     """Parse a database path or URL. The error does not quote the value, which may contain a password."""
     if database and "://" not in database:
         return URL.create("sqlite+pysqlite", database=str(Path(database).absolute()))
+
     with suppress(ArgumentError, ValueError):
         url = make_url(database)
         match url.get_backend_name():
@@ -139,6 +148,7 @@ def read_url(database: str) -> URL:
                 return url.set(drivername="postgresql+psycopg")
             case "sqlite" if url.database and url.database != ":memory:":
                 return read_url(url.database)
+
     raise UserFacingError(
         "usage.settings",
         "the database must be a file path or a URL that starts with postgresql://",
@@ -155,16 +165,21 @@ def file_of(database: str) -> Path | None:
 
 def address_of(database: str) -> str:
     """Return the database's path or URL without any password, for use in messages."""
+    if file := file_of(database):
+        return str(file)
+
     url = read_url(database).difference_update_query(["password", "sslpassword"])
-    return str(file_of(database) or url.set(drivername="postgresql").render_as_string(hide_password=True))
+    return url.set(drivername="postgresql").render_as_string(hide_password=True)
 
 
 def _create_file(file: Path) -> None:
     # Closing any descriptor for the file would release the POSIX locks of this process's other connections.
     if file.exists():
         return
+
     try:
-        os.close(open_private_file(file))
+        descriptor = open_private_file(file)
+        os.close(descriptor)
     except OSError as error:
         raise CannotWriteError(
             f"{file}: {error.strerror}", "Check that you have write permission for its directory."

@@ -27,7 +27,9 @@ _OLD_TABLES: Final[dict[int, dict[str, Table]]] = {}
 
 def tables_of(version: int) -> list[Table]:
     """Return the tables of a schema version. Backups keep their version, so that a downgrade can use them."""
-    return [*{**metadata.tables, **_OLD_TABLES.get(version, {})}.values()]
+    tables = dict(metadata.tables)
+    tables.update(_OLD_TABLES.get(version, {}))
+    return list(tables.values())
 
 
 def migrate(connection: Connection) -> None:
@@ -39,8 +41,11 @@ def migrate(connection: Connection) -> None:
     if connection.dialect.name == "postgresql":
         end_abandoned_reads(connection)
         connection.exec_driver_sql("LOCK TABLE identity")
+
     operations = Operations(MigrationContext.configure(connection))
-    for version in range(connection.execute(select(identity.c.version)).scalar_one(), VERSION):
+    stored_version = connection.execute(select(identity.c.version)).scalar_one()
+    for version in range(stored_version, VERSION):
         _MIGRATIONS[version](operations)
+
     connection.execute(update(identity).values(version=VERSION))
     find_organization(connection, None)  # This raises an error if the result is incomplete.

@@ -97,7 +97,7 @@ class PostgresConnections:
 
     def abort_all(self) -> None:
         """Shut down every connection's socket, so that threads blocked on the database get an error."""
-        for connection in [*self._open]:
+        for connection in list(self._open):
             with suppress(Exception), socket.socket(fileno=os.dup(connection.fileno())) as raw_socket:
                 raw_socket.shutdown(socket.SHUT_RDWR)
 
@@ -124,9 +124,9 @@ def closed_on_error(connection: Any) -> Iterator[None]:
 
 def is_synchronous(connection: Connection) -> bool:
     """Return whether the database waits for a replica to receive each commit before it reports success."""
-    return connection.dialect.name == "postgresql" and bool(
-        connection.exec_driver_sql(_IS_SYNCHRONOUS).scalar()
-    )
+    if connection.dialect.name != "postgresql":
+        return False
+    return bool(connection.exec_driver_sql(_IS_SYNCHRONOUS).scalar())
 
 
 def count_replicas(connection: Connection) -> int:

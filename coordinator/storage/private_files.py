@@ -14,6 +14,7 @@ def open_private_file(path: Path) -> int:
         descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_RDWR | os.O_CLOEXEC, 0o600)
     except FileExistsError:
         return os.open(path, os.O_RDWR | os.O_CLOEXEC)
+
     try:
         sync_to_disk(path.parent)
     except OSError:

@@ -34,7 +34,8 @@ _UNSUPPORTED_CODES: Final = ("0A000", "42501", "42883", "55000")
 
 def has_moved(connection: Connection) -> bool:
     """Return whether the database's current location differs from the location stored in it."""
-    return bool(connection.scalar(select(identity.c.location)) != read_location(connection))
+    stored_location = connection.scalar(select(identity.c.location))
+    return bool(stored_location != read_location(connection))
 
 
 def remember_location(connection: Connection) -> None:
@@ -50,7 +51,8 @@ def forget_location(connection: Connection) -> None:
 def remember_promotion(connection: Connection, before: str) -> None:
     """Accept a failover: update the stored location if it is ``before`` and only the timeline has changed."""
     location = read_location(connection)
-    if location.rpartition("/")[0] == before.rpartition("/")[0]:
+    is_same_except_timeline = location.rpartition("/")[0] == before.rpartition("/")[0]
+    if is_same_except_timeline:
         connection.execute(update(identity).where(identity.c.location == before).values(location=location))
 
 
@@ -64,12 +66,15 @@ def read_location(connection: Connection) -> str:
     url = connection.engine.url
     if connection.dialect.name != "postgresql":
         return f"inode {Path(str(url.database)).stat().st_ino}"
+
     system, database, table, is_replica = connection.execute(_SERVER).one()
     if is_replica:
         next_step = "Wait for the failover to finish, or connect to the primary."
         raise CannotWriteError("it is a read-only replica", next_step)
+
     host = url.query.get("host") or url.host or os.environ.get("PGHOST", "")
-    return f"{host}/{system}/{database}/{table}/{find_timeline(connection) or ''}"
+    timeline = find_timeline(connection) or ""
+    return f"{host}/{system}/{database}/{table}/{timeline}"
 
 
 def find_timeline(connection: Connection) -> str | None:

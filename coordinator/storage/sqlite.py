@@ -52,9 +52,10 @@ def lock_file(database: Path) -> int:
     The lock is on a separate file, because closing any descriptor for the database file would release
     SQLite's own locks.
     """
-    real = database.resolve()
-    with on_os_error(f"cannot write to {real.parent}", "Check the permissions of that directory."):
-        descriptor = open_private_file(real.with_name(f"{real.name}.lock"))
+    real_path = database.resolve()
+    with on_os_error(f"cannot write to {real_path.parent}", "Check the permissions of that directory."):
+        descriptor = open_private_file(real_path.with_name(f"{real_path.name}.lock"))
+
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
@@ -75,24 +76,26 @@ def _set_pragmas(connection: sqlite3.Connection) -> None:
             _use_write_ahead_log(connection)
         else:
             connection.execute(f"PRAGMA {name} = {value}")
+
     for name, _, expected in _PRAGMAS:
-        (got,) = connection.execute(f"PRAGMA {name}").fetchone()
-        if got != expected:
+        (actual,) = connection.execute(f"PRAGMA {name}").fetchone()
+        if actual != expected:
             raise UserFacingError(
                 "coordinator.storage_unsafe",
-                f"SQLite must use {name} = {expected}, but the value is still {got}",
+                f"SQLite must use {name} = {expected}, but the value is still {actual}",
                 "Put the database on a local file system that supports write-ahead logging.",
             )
 
 
 def _use_write_ahead_log(connection: sqlite3.Connection) -> None:
     """Switch to WAL mode, with retries: if two connections switch at once, SQLite fails one immediately."""
-    end = time.monotonic() + BUSY_MILLISECONDS / 1000
+    deadline = time.monotonic() + BUSY_MILLISECONDS / 1000
     while True:
         try:
             connection.execute("PRAGMA journal_mode = WAL")
             return
         except sqlite3.OperationalError as error:
-            if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or time.monotonic() > end:
+            is_busy = error.sqlite_errorcode == sqlite3.SQLITE_BUSY
+            if not is_busy or time.monotonic() > deadline:
                 raise
         time.sleep(0.01)

@@ -113,20 +113,24 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
         UserFacingError: The database is incomplete, has an unsupported format, or belongs to an organization
             other than ``expected``.
     """
-    names = {*connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars()}
-    required = {*metadata.tables}
+    existing = set(connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars())
+    required = set(metadata.tables)
     if connection.dialect.name == "postgresql":  # Restoring a dump creates the primary keys last.
         required |= {f"{name}_key" for name in metadata.tables}
-    if not required & names:
+    if required.isdisjoint(existing):
         return None
+
+    if identity.name not in existing:
+        raise incomplete()
     columns = select(identity.c.format, identity.c.version, identity.c.organization)
-    row = connection.execute(columns).first() if identity.name in names else None
+    row = connection.execute(columns).first()
     if row is None or row.version < 1:
         raise incomplete()
+
     check_upgradable(row.version)
     if row.format != FORMAT or row.version > VERSION:
         raise newer_database()
-    if expected not in (None, row.organization):
+    if expected is not None and row.organization != expected:
         raise UserFacingError(
             "coordinator.other_organization",
             f"this database belongs to {shell_quote(row.organization)}, not to {expected}",
@@ -134,7 +138,9 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
         )
     if row.version < VERSION:
         raise OlderDatabaseError(row.version)
-    if not required <= names or not _ends_at_its_head(connection):
+
+    # This check comes last, because another version can have other tables.
+    if not required <= existing or not _ends_at_its_head(connection):
         raise incomplete()
     return str(row.organization)
 
@@ -172,4 +178,6 @@ def incomplete() -> UserFacingError:
 
 def _ends_at_its_head(connection: Connection) -> bool:
     newest = select(func.coalesce(func.max(entries.c.position), -1)).scalar_subquery()
-    return [*connection.execute(select(head.c.entries - newest)).scalars()] == [1]
+    differences = connection.execute(select(head.c.entries - newest)).scalars()
+    # There must be exactly one head, whose size is one more than the newest entry's position.
+    return list(differences) == [1]

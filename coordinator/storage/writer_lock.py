@@ -113,15 +113,18 @@ class PostgresWriterLock:
             _LOCK_TIMEOUTS, poolclass=NullPool, isolation_level="READ COMMITTED"
         )
         self._work_engine = engines.connections.engine(WRITE_TIMEOUTS, pool_size=1, max_overflow=0)
+
         self._lock_connection: Connection | None = None
         self._token: int | None = None
         """The ID of a random advisory lock that is held with the writer lock and identifies its holder."""
         self._missing_token: int | None = None
         """The last token that the probe did not find on the current primary."""
+
         self._renewed_at = elapsed_clock()
         self._heartbeat_at = -math.inf
         self._expires_at = math.inf
         """The time at which this coordinator stops being the writer, unless a new heartbeat is replicated."""
+
         self._watchdog = Worker("database watchdog", self._abort_if_unresponsive)
         self._probe = Worker("primary database probe", self._probe_primary)
         self._warnings: list[str] = []
@@ -132,7 +135,9 @@ class PostgresWriterLock:
     def is_writer(self) -> bool:
         """Whether this coordinator still holds the lock. If not, another coordinator may have written."""
         has_lock = self._token not in (None, self._missing_token)
-        return has_lock and not self._is_silent() and elapsed_clock() < self._expires_at
+        if not has_lock or self._is_silent():
+            return False
+        return elapsed_clock() < self._expires_at
 
     def try_lock(self, *, has_key: bool) -> bool:
         """Try to acquire the writer lock, and return whether this coordinator now holds it.
@@ -143,46 +148,62 @@ class PostgresWriterLock:
         if not self._watchdog.is_alive:
             self._watchdog.start()
             self._probe.start()
+
         with self._engines.translating_errors():
             if self._lock_connection is None or self._token is not None:
                 self.release()
                 self._work_engine.dispose()  # The pooled connection may point to a former primary.
                 self._renewed_at = elapsed_clock()
                 self._lock_connection = self._lock_engine.connect()
+
             with self._renewing() as connection:
                 if not self._should_yield(connection, has_key=has_key):
                     end_silent_writer(connection)
-                    if connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK))):
-                        token = secrets.randbits(63)
-                        connection.execute(select(func.pg_advisory_xact_lock(token)))
-                        self._heartbeat_at = -math.inf
-                        self._expires_at = math.inf
-                        # Reconnect, so that the first transaction checks the lock on the current primary.
-                        self._work_engine.dispose()
-                        self._token = token
+                    self._acquire_if_free(connection)
         return self._token is not None
+
+    def _acquire_if_free(self, connection: Connection) -> None:
+        """Take the writer lock together with a new token, unless another session holds the lock."""
+        is_acquired = connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK)))
+        if not is_acquired:
+            return
+
+        token = secrets.randbits(63)
+        connection.execute(select(func.pg_advisory_xact_lock(token)))
+        self._heartbeat_at = -math.inf
+        self._expires_at = math.inf
+
+        # Reconnect, so that the first transaction checks the lock on the current primary.
+        self._work_engine.dispose()
+        self._token = token
 
     @contextmanager
     def begin(self) -> Iterator[Connection]:
         """Begin a fenced write transaction, or raise ``StandbyError`` if the writer lock has been lost."""
         if not self.is_writer:
             raise StandbyError
+
         with self._working() as connection:
             # The token is checked after WRITE_MUTEX is taken, so no successor can write between the check and
             # the commit. If this connection can take the token's lock, the writer lock has been lost.
             fence = select(func.pg_try_advisory_xact_lock(self._token))
-            if connection.scalar(fence.select_from(func.pg_advisory_xact_lock(WRITE_MUTEX))) is not False:
+            is_token_free = connection.scalar(fence.select_from(func.pg_advisory_xact_lock(WRITE_MUTEX)))
+            if is_token_free is not False:
                 self.release()
                 raise StandbyError
+
             yield connection
+
             now = elapsed_clock()
             if now - self._heartbeat_at < _HEARTBEAT_SECONDS:
                 return
             # Without synchronous replication, a heartbeat proves nothing, so an idle database is left idle.
-            if synchronous := is_synchronous(connection):
+            synchronous = is_synchronous(connection)
+            if synchronous:
                 # If replication has just become synchronous, even the first heartbeat may fail.
                 self._expires_at = min(self._expires_at, now + GIVE_UP_SECONDS)
                 force_replication(connection)
+
         self._heartbeat_at = now
         self._expires_at = now + GIVE_UP_SECONDS if synchronous else math.inf
 
@@ -223,6 +244,7 @@ class PostgresWriterLock:
         with self._work_engine.begin() as connection:
             yield connection
             self._warnings.clear()
+
         # If someone cancels a commit's wait for the replica, PostgreSQL only warns, and reports success.
         if self._warnings:
             raise CannotWriteError(self._warnings[0], "Check that a synchronous replica is connected.")
@@ -237,8 +259,10 @@ class PostgresWriterLock:
     @contextmanager
     def _renewing(self) -> Iterator[Connection]:
         """Use the lock's transaction, which resets its idle timeout. Any error releases the lock."""
-        if (connection := self._lock_connection) is None:
+        connection = self._lock_connection
+        if connection is None:
             raise StandbyError
+
         sent_at = elapsed_clock()
         try:
             # Otherwise, PostgreSQL would keep showing the sessions as they were when the transaction began.
@@ -263,10 +287,13 @@ class PostgresWriterLock:
         """
         self._clock.compare_with_database(lambda: read_clock(connection))
         is_healthy = has_key and self._clock.is_near_database
-        if connection.info.get(PROGRAM_NAME, False) != is_healthy:
+
+        was_healthy = connection.info.get(PROGRAM_NAME, False)
+        if was_healthy != is_healthy:
             name = f"{PROGRAM_NAME}{socket.gethostname()}"[:63] if is_healthy else ""
             connection.execute(select(func.set_config("application_name", name, True)))
             connection.info[PROGRAM_NAME] = is_healthy
+
         return not is_healthy and has_other_coordinator(connection)
 
     def _probe_primary(self) -> float:
@@ -276,7 +303,8 @@ class PostgresWriterLock:
         not run in the thread that renews the lock. A failure to connect proves nothing, and does not affect
         the role.
         """
-        if (token := self._token) is not None:
+        token = self._token
+        if token is not None:
             with self._engines.translating_errors(), self._lock_engine.connect() as connection:
                 if not is_lock_held(connection, token):
                     self._missing_token = token
