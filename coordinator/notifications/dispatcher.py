@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from coordinator.notifications.duty_events import (
     Duty,
@@ -143,56 +143,79 @@ class ChannelDispatcher:
         stored_value = self._load("route")
         cursor = None if stored_value is None else read_file(stored_value, ChannelCursor)
         entries = self._context.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
-        if entries or (cursor and cursor.scans and self._context.is_serving):
-            cursor = self._create_cursor() if cursor is None else self._advance_cursor(cursor, entries)
+
+        has_scans = cursor is not None and bool(cursor.scans)
+        if entries or (has_scans and self._context.is_serving):
+            if cursor is None:
+                cursor = self._create_cursor()
+            else:
+                cursor = self._advance_cursor(cursor, entries)
         if cursor is None or not self._context.is_serving:
             return False
-        # Each pass has a time limit, so that a backlog cannot delay a new urgent notification. Topics that
-        # failed earlier go last, so that they cannot starve the other topics.
+
+        finished, postponed = self._process_due_topics(cursor)
+        still_watched = tuple(release for release in cursor.watched if release not in finished)
+
+        new_value = write_file(replace(cursor, watched=still_watched))
+        if new_value != stored_value:
+            self._save("route", new_value)
+        return bool(postponed) or self._is_due(_DUTIES)
+
+    def _process_due_topics(self, cursor: ChannelCursor) -> tuple[set[str], list[str]]:
+        """Make one pass. Return the topics that are finished, and those for which there was no time."""
+        # Each pass has a time limit, so that a backlog cannot delay a new urgent notification.
         ends_at = time.monotonic() + WAIT_SECONDS
-        settled = set()
-        due = sorted(
-            filter(self._is_due, (_POLICY, *cursor.watched, _DUTIES)), key=self._retry_delays.__contains__
-        )
+
+        due = [topic for topic in (_POLICY, *cursor.watched, _DUTIES) if self._is_due(topic)]
+        # Topics that failed earlier go last, so that they cannot starve the other topics.
+        due.sort(key=lambda topic: topic in self._retry_delays)
+
+        finished = set()
         while due and time.monotonic() < ends_at:
-            if self._process(topic := due.pop(0), cursor.since):
-                settled.add(topic)
-        cursor = replace(cursor, watched=tuple(name for name in cursor.watched if name not in settled))
-        if (written := write_file(cursor)) != stored_value:
-            self._save("route", written)
-        return bool(due) or self._is_due(_DUTIES)
+            topic = due.pop(0)
+            is_finished = self._process(topic, cursor.since)
+            if is_finished:
+                finished.add(topic)
+        return finished, due
 
     def _create_cursor(self) -> ChannelCursor:
         with self._context.log() as (state, history):
             committed = find_ceremonies(history, index_keys.COMMITS, newest=_INITIAL_COMMITS)
             ceremonies = (*state.open_ceremonies.values(), *committed)
-        cursor = ChannelCursor(
-            since=truncate_to_milliseconds(self._context.now()), position=state.size, watched=()
-        )
+
+        now = truncate_to_milliseconds(self._context.now())
+        cursor = ChannelCursor(since=now, position=state.size, watched=())
         cursor = self._watching(cursor, ceremonies)
         self._save("route", write_file(cursor))
         return cursor
 
     def _advance_cursor(self, cursor: ChannelCursor, entries: Sequence[StoredEntry]) -> ChannelCursor:
         named = dict.fromkeys(stored.entry.ceremony for stored in entries if stored.entry.ceremony)
-        is_busy = (
-            len(cursor.watched) >= MAX_BACKLOG_ITEMS
-            or sum(map(self._is_due, cursor.watched)) >= MAX_PAGE_RELEASES
-        )
+        new_position = cursor.position + len(entries)
+        is_busy = self._is_busy(cursor)
+
         with self._context.log() as (state, history):
             logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
             ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
-            ceremonies += _find_vetoed(history, cursor.position, cursor.position + len(entries))
-            new = [*scans_since(cursor.position, state, history)] if entries else []
-            affected, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
+            ceremonies += _find_vetoed(history, cursor.position, new_position)
+            new_scans = list(scans_since(cursor.position, state, history)) if entries else []
+            affected, scans = read_page(new_scans, cursor.scans or (), state, history, is_busy=is_busy)
+
         if entries:
             self._next_check.pop(_POLICY, None)
         if any(stored.entry.type is EntryType.POLICY for stored in entries):
             # Whatever was collected under the old policy may no longer be possible.
             self._unread_releases.clear()
             self._next_check.pop(_DUTIES, None)
-        cursor = replace(cursor, position=cursor.position + len(entries), scans=scans or None)
+
+        cursor = replace(cursor, position=new_position, scans=scans or None)
         return self._watching(cursor, ceremonies, affected)
+
+    def _is_busy(self, cursor: ChannelCursor) -> bool:
+        if len(cursor.watched) >= MAX_BACKLOG_ITEMS:
+            return True
+        due = [release for release in cursor.watched if self._is_due(release)]
+        return len(due) >= MAX_PAGE_RELEASES
 
     def _watching(
         self, cursor: ChannelCursor, ceremonies: Sequence[CeremonyState], affected: Sequence[str] = ()
@@ -200,12 +223,17 @@ class ChannelDispatcher:
         urgent = [
             ceremony.release for ceremony in ceremonies if ceremony.request.action is not Action.RELEASE
         ]
-        releases = [*(ceremony.release for ceremony in ceremonies), *affected]
+        if urgent:
+            # The other versions that a revocation affects are as urgent as the revocation.
+            urgent.extend(affected)
+
+        releases = [ceremony.release for ceremony in ceremonies]
+        releases.extend(affected)
         for release in releases:
             self._next_check.pop(release, None)
             self._retry_delays.pop(release, None)
-        # The other versions that a revocation affects are as urgent as the revocation.
-        watched = dict.fromkeys([*urgent, *(affected if urgent else ()), *cursor.watched, *releases])
+
+        watched = dict.fromkeys([*urgent, *cursor.watched, *releases])
         return replace(cursor, watched=tuple(watched))
 
     def _is_due(self, topic: str) -> bool:
@@ -214,15 +242,19 @@ class ChannelDispatcher:
     def _process(self, topic: str, since: datetime) -> bool:
         """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
         with reporting(self._context, SERVICE, f"{topic} by {self._name}"):
-            again = self._notify(topic, since)
+            next_check = self._notify(topic, since)
             self._retry_delays.pop(topic, None)
-            if again is None:
+            if next_check is None:
                 self._next_check.pop(topic, None)
-            else:
-                self._next_check[topic] = again
-            return again is None
-        delay = min(2 * self._retry_delays.get(topic, timedelta(seconds=1)), MAX_RETRY_DELAY)
-        self._retry_delays[topic], self._next_check[topic] = delay, self._context.now() + delay
+                return True
+            self._next_check[topic] = next_check
+            return False
+
+        # This point is reached only if ``reporting`` has caught an error.
+        last_delay = self._retry_delays.get(topic, timedelta(seconds=1))
+        delay = min(2 * last_delay, MAX_RETRY_DELAY)
+        self._next_check[topic] = self._context.now() + delay
+        self._retry_delays[topic] = delay
         return False
 
     def _notify(self, topic: str, since: datetime) -> datetime | None:
@@ -237,6 +269,7 @@ class ChannelDispatcher:
         proposals = self._context.proposals()
         with self._context.log() as (state, history):
             notifications = list(draw_policy_events(state, history, proposals, at=now))
+
         self._send(None, notifications, state, since, now)
         return now + RECHECK_INTERVAL
 
@@ -252,7 +285,8 @@ class ChannelDispatcher:
                 self._collected_duties = []
 
             for _ in range(min(len(self._unread_releases), _RELEASES_PER_PASS)):
-                record, _ceremonies = self._read_release(self._unread_releases.pop(0), state, history, now)
+                release = self._unread_releases.pop(0)
+                record, _ceremonies = self._read_release(release, state, history, now)
                 self._collected_duties += assign_duties(record, state, settings.reaches)
 
         if self._unread_releases:
@@ -273,21 +307,24 @@ class ChannelDispatcher:
         if sent != stored:
             self._save_marks(_DUTIES, sent)
 
-        news = defaultdict(list)
+        by_recipient = defaultdict(list)
         for duty in duties:
-            if _mark(duty.identity) not in sent and found_at[duty.identity] + duty.delay <= now:
-                news[duty.recipient].append(duty)
+            is_due = found_at[duty.identity] + duty.delay <= now
+            if is_due and _mark(duty.identity) not in sent:
+                by_recipient[duty.recipient].append(duty)
 
         channel = self.read_channel()
         messages: list[Message] = []
-        for own in news.values():
-            notification = summarize_duties(own, since=max(found_at[duty.identity] for duty in own))
-            releases = {duty.release for duty in own}
+        for new_duties in by_recipient.values():
+            last_found_at = max(found_at[duty.identity] for duty in new_duties)
+            notification = summarize_duties(new_duties, since=last_found_at)
+            releases = {duty.release for duty in new_duties}
             release = releases.pop() if len(releases) == 1 else None
             messages += self._address(channel, notification, release, state, set())
 
         for message in self._deliver(channel, messages):
-            sent.update(_mark(duty.identity) for duty in news[message.to[0]])
+            announced = by_recipient[message.to[0]]
+            sent.update(_mark(duty.identity) for duty in announced)
             self._save_marks(_DUTIES, sent)
 
     def _read_release(
@@ -297,7 +334,8 @@ class ChannelDispatcher:
         ceremonies = ceremonies_of(history, product, version)
         attachments = self._context.attachments(digests_to_read(ceremonies, history))
         facts = read_signing_facts(self._context.get_value, history, release)
-        return make_record(ceremonies, state, history, attachments, at=now, facts=facts), ceremonies
+        record = make_record(ceremonies, state, history, attachments, at=now, facts=facts)
+        return record, ceremonies
 
     def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
         """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
@@ -307,17 +345,20 @@ class ChannelDispatcher:
             export = find_export(self._context.get_value, release)
             events = ReleaseEvents(record, ceremonies, state, history, export)
             notifications = list(events.draw())
+
         # Approvers are invited once they can download the files. Urgent requests never wait.
         regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)
         uploading = {ceremony.request.digest for ceremony in regular if self._context.is_uploading(ceremony)}
         for index, notification in enumerate(notifications):
             if notification.kind == "decide" and notification.about in uploading:
                 notifications[index] = replace(notification, at=now + _UPLOAD_POLL_INTERVAL)
+
         self._send(release, notifications, state, since, now)
-        coming = [notification.at for notification in notifications if notification.at > now]
-        return (
-            min([now + RECHECK_INTERVAL, *coming]) if events.changes_by_itself else min(coming, default=None)
-        )
+
+        next_checks = [notification.at for notification in notifications if notification.at > now]
+        if events.changes_by_itself:
+            next_checks.append(now + RECHECK_INTERVAL)
+        return min(next_checks, default=None)
 
     def _send(
         self,
@@ -335,8 +376,10 @@ class ChannelDispatcher:
         oldest = max(since, now - MAX_NOTIFICATION_AGE)
         fresh = (notification for notification in notifications if oldest <= notification.at <= now)
         messages = (message for due in fresh for message in self._address(channel, due, release, state, sent))
+
         for message in self._deliver(channel, messages):
-            sent.update(mark for name in message.to for mark in _marks(message.notification, name))
+            for name in message.to:
+                sent.update(_marks(message.notification, name))
             self._save_marks(topic, sent)
 
     def _deliver(self, channel: Channel, messages: Iterable[Message]) -> Iterator[Message]:
@@ -345,6 +388,7 @@ class ChannelDispatcher:
         for message in messages:
             if not self._context.is_serving:
                 raise SendError("this coordinator is now a standby")
+
             try:
                 self._check_published(message.notification)
                 self._send_and_record(channel, message)
@@ -354,6 +398,7 @@ class ChannelDispatcher:
                 failure = error
             else:
                 yield message
+
         if failure is not None:
             raise failure
 
@@ -391,22 +436,31 @@ class ChannelDispatcher:
         organization = state.root.organization
         phones = without_agent(state)
         reached = sorted(filter(channel.reaches, notification.to & recipients(state)))
-        unsent = [name for name in reached if _marks(notification, name)[1] not in sent]
+        marks = {name: _marks(notification, name) for name in reached}
+        unsent = [name for name in reached if marks[name].this_round not in sent]
+
         for names in channel.group(unsent):
-            is_reminder = all(_marks(notification, name)[0] in sent for name in names)
-            prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
-            marks = b"".join(_marks(notification, name)[1] for name in names)
-            link = notification.phone_links.get(names[0]) if channel.is_personal else None
-            to_decide = passkey_link(self._context, *link, names[0]) if link else None
+            subject = notification.subject
+            if all(marks[name].any_round in sent for name in names):
+                subject = f"Reminder: {subject}"
+            if is_demo(state.policy):
+                subject = f"Demo: {subject}"
+
+            phone_link = None
+            if channel.is_personal and names[0] in notification.phone_links:
+                page, request = notification.phone_links[names[0]]
+                phone_link = passkey_link(self._context, page, request, names[0])
+
+            round_marks = b"".join(marks[name].this_round for name in names)
             yield Message(
-                id=sha256(organization.encode() + marks).hexdigest(),
+                id=sha256(organization.encode() + round_marks).hexdigest(),
                 organization=organization,
                 release=release,
                 notification=notification,
                 to=names,
-                subject=prefix + notification.subject,
+                subject=subject,
                 command="" if phones.issuperset(names) else notification.command,
-                link=to_decide or self._settings.find_page(release),
+                link=phone_link or self._settings.find_page(release),
             )
 
     def _load_marks(self, topic: str) -> set[bytes]:
@@ -426,14 +480,21 @@ class ChannelDispatcher:
 def _find_vetoed(history: LogHistory, start: int, end: int) -> Iterator[CeremonyState]:
     """Yield the requests for the versions that a range of entries vetoes. A ``Veto`` names no request."""
     stops = find_backward(history, index_keys.STOPS, after=start - 1, before=end)
-    for product, version in sorted({(veto.product, veto.version) for veto in vetoes_among(stops)}):
+    vetoed = {(veto.product, veto.version) for veto in vetoes_among(stops)}
+    for product, version in sorted(vetoed):
         yield from ceremonies_in_any_case(history, product, version)
 
 
-def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:
-    """Return two short hashes that record a message to a person: for any round, and for this round."""
+class _Marks(NamedTuple):
+    """The two short hashes that record a message to a person."""
+
+    any_round: bytes
+    this_round: bytes
+
+
+def _marks(notification: Notification, name: str) -> _Marks:
     matter = f"{name} {notification.kind} {notification.about}"
-    return _mark(matter), _mark(f"{matter} {notification.round}")
+    return _Marks(any_round=_mark(matter), this_round=_mark(f"{matter} {notification.round}"))
 
 
 def _mark(text: str) -> bytes:
@@ -451,7 +512,8 @@ def report_status(context: ServiceContext, dispatchers: Sequence[ChannelDispatch
         refused_here = names & dispatcher.find_refused()
         refused |= refused_here
         if not dispatcher.is_down:
-            reachable.update(filter(dispatcher.read_channel().reaches, names - refused_here))
+            channel = dispatcher.read_channel()
+            reachable.update(name for name in names - refused_here if channel.reaches(name))
 
     return NotificationStatus(
         reachable=frozenset(reachable),
@@ -463,15 +525,20 @@ def report_status(context: ServiceContext, dispatchers: Sequence[ChannelDispatch
 def find_settings(settings_file: Path) -> NotificationSettings | None:
     """Return the settings in the ``[notifications]`` table, or None if there is no such table."""
     with reading_settings(settings_file, "notifications") as fields:
-        return read_settings(fields, settings_file.parent, has_addresses=True) if fields.names() else None
+        if not fields.names():
+            return None
+        return read_settings(fields, settings_file.parent, has_addresses=True)
 
 
 def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Run a dispatcher thread for each configured channel until ``stop`` is set."""
-    if (settings := find_settings(context.settings_file)) is None:
+    settings = find_settings(context.settings_file)
+    if settings is None:
         return
+
     dispatchers = {name: ChannelDispatcher(context, settings, name) for name in settings.channels}
     context.get_notification_status = partial(report_status, context, list(dispatchers.values()))
+
     threads = [
         threading.Thread(target=dispatcher.follow, args=(stop,), name=name, daemon=True)
         for name, dispatcher in dispatchers.items()

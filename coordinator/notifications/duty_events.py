@@ -65,16 +65,18 @@ def list_unfinished_releases(
     get_value: Callable[[str, str], bytes | None], state: LogState, history: LogHistory, *, at: datetime
 ) -> list[str]:
     """Return each ``PRODUCT@VERSION`` for which anyone may have a duty."""
-    releases = {
-        f"{product}@{version}" for product, version in find_unfinished_versions(state, history, at=at)
-    }
-    return sorted(releases.union(find_unsigned_releases(get_value, history)))
+    unfinished = find_unfinished_versions(state, history, at=at)
+    releases = {f"{product}@{version}" for product, version in unfinished}
+    releases.update(find_unsigned_releases(get_value, history))
+    return sorted(releases)
 
 
 def assign_duties(record: ReleaseRecord, state: LogState, reaches: Callable[[str], bool]) -> Iterator[Duty]:
     """Yield each owed step for its signers, or for the administrators if no signer can be notified."""
     for step in _owed_steps(record):
-        recipients = set(filter(reaches, step.signers)) or state.root.persons
+        reachable_signers = {name for name in step.signers if reaches(name)}
+        recipients = reachable_signers or state.root.persons
+
         for name in sorted(recipients):
             viewer = Viewer(name=name)
             if suggestion := find_command(step, record, viewer):
@@ -91,7 +93,8 @@ def assign_duties(record: ReleaseRecord, state: LogState, reaches: Callable[[str
 
 def _owed_steps(record: ReleaseRecord) -> Iterator[NextStep]:
     for step in record.next_steps:
-        if step.is_optional or not step.signers or step.action in _ANNOUNCED_SEPARATELY:
+        is_owed = bool(step.signers) and not step.is_optional
+        if not is_owed or step.action in _ANNOUNCED_SEPARATELY:
             continue
 
         if step.holders:

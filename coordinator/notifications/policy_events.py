@@ -38,6 +38,7 @@ def draw_policy_events(
     """Yield the notifications about the policy that currently apply, including those already sent."""
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
+
     for pending in state.lagging_publishers:
         finding, next_step = unconfirmed_texts(pending)
         yield Notification(
@@ -49,10 +50,13 @@ def draw_policy_events(
             paragraphs=(next_step,),
             command="quorumseal doctor",
         )
+
     for proposal in proposals:
         if proposal.policy.history == state.policy.lineage:
             yield _invite_administrators(proposal, state, at)
+
     yield from _draw_expiry(state, at)
+
     if warning := find_size_warning(state):
         yield Notification(
             kind="status-size",
@@ -67,13 +71,17 @@ def draw_policy_events(
 
 
 def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
-    for logged in history.find(index_keys.BLOCKS, newest=1) if state.blocked else ():
-        for name in sorted(members(state) | {signer.name for signer in state.policy.signers}):
+    if not state.blocked:
+        return
+
+    names = members(state) | {signer.name for signer in state.policy.signers}
+    for newest_block in history.find(index_keys.BLOCKS, newest=1):
+        for name in sorted(names):
             if blocked := keys_of(name, state.policy, state.root) & state.blocked:
                 yield Notification(
                     kind="key-blocked",
                     about=" ".join(sorted(blocked)),
-                    at=logged.entry.at,
+                    at=newest_block.entry.at,
                     to=everybody(state),
                     subject=f"A key that belongs to {name} was blocked",
                     paragraphs=(_BLOCKED_KEY_TEXT,),
@@ -83,27 +91,32 @@ def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]
 
 def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notification]:
     *earlier, newest = history.find(index_keys.POLICIES, newest=2)
-    for before in earlier:
-        old = LoggedPolicy.of(before).policy
-        text = f"The administrators signed a new policy, which expires on {day_text(state.policy.expires)}."
-        if old.log.origin != state.policy.log.origin:
-            text += "\nThe policy starts a new log. Releases that it retires are no longer valid."
-        elif old.revoked_keys != state.policy.revoked_keys:
-            text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
-        if unblocks_of(state.policy):
-            text += "\nThe policy unblocks keys, so whoever has those keys can sign again."
-        text += "\nIf another proposal was still open, it must be proposed again."
-        yield Notification(
-            kind="policy",
-            about=state.policy.digest,
-            at=newest.entry.at,
-            to=everybody(state),
-            subject=f"{state.root.organization} has a new policy",
-            paragraphs=(text,),
-            command="quorumseal policy show",
-        )
-        yield from _invite_holders(old, state, newest.entry.at)
-        yield from _draw_orphaned_stops(old, state, history, newest.entry.at)
+    if not earlier:
+        return
+
+    old = LoggedPolicy.of(earlier[0]).policy
+    yield Notification(
+        kind="policy",
+        about=state.policy.digest,
+        at=newest.entry.at,
+        to=everybody(state),
+        subject=f"{state.root.organization} has a new policy",
+        paragraphs=(_describe_adoption(old, state.policy),),
+        command="quorumseal policy show",
+    )
+    yield from _invite_holders(old, state, newest.entry.at)
+    yield from _draw_orphaned_stops(old, state, history, newest.entry.at)
+
+
+def _describe_adoption(old: Policy, new: Policy) -> str:
+    text = f"The administrators signed a new policy, which expires on {day_text(new.expires)}."
+    if old.log.origin != new.log.origin:
+        text += "\nThe policy starts a new log. Releases that it retires are no longer valid."
+    elif old.revoked_keys != new.revoked_keys:
+        text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
+    if unblocks_of(new):
+        text += "\nThe policy unblocks keys, so whoever has those keys can sign again."
+    return text + "\nIf another proposal was still open, it must be proposed again."
 
 
 def _draw_orphaned_stops(
@@ -120,7 +133,8 @@ def _draw_orphaned_stops(
     for work in list_interrupted_work(with_old_members, history, at=at):
         request = work.request
         may_be_stolen = bool(requester_keys(work.ceremony) & state.distrusted)
-        if request.requesters & departed and not request.action.releases and not may_be_stolen:
+        is_orphaned_stop = bool(request.requesters & departed) and not request.action.releases
+        if is_orphaned_stop and not may_be_stolen:
             lines.append(
                 f"{request.signer} had asked to {request.action} {request.product} {request.version}."
             )
@@ -177,18 +191,20 @@ def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) ->
 
 def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
     end = state.policy.expires
-    marks = (end - timedelta(days=days) for days in WARNING_DAYS)
-    passed = [instant for instant in marks if instant <= at]
-    if passed:
-        has_ended = end <= at
-        verb = "expired" if has_ended else "expires"
-        yield Notification(
-            kind=f"policy-{verb}",
-            about=state.policy.digest,
-            round="" if has_ended else str(passed[-1]),
-            at=at,
-            to=state.root.persons,
-            subject=f"The policy of {state.root.organization} {verb} on {day_text(end)}",
-            paragraphs=(f"Nothing can be released after {time_text(end)} until the policy is renewed.",),
-            command="quorumseal policy edit --renew",
-        )
+    warning_times = (end - timedelta(days=days) for days in WARNING_DAYS)
+    passed = [instant for instant in warning_times if instant <= at]
+    if not passed:
+        return
+
+    has_ended = end <= at
+    verb = "expired" if has_ended else "expires"
+    yield Notification(
+        kind=f"policy-{verb}",
+        about=state.policy.digest,
+        round="" if has_ended else str(passed[-1]),
+        at=at,
+        to=state.root.persons,
+        subject=f"The policy of {state.root.organization} {verb} on {day_text(end)}",
+        paragraphs=(f"Nothing can be released after {time_text(end)} until the policy is renewed.",),
+        command="quorumseal policy edit --renew",
+    )

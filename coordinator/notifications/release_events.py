@@ -78,6 +78,7 @@ class ReleaseEvents:
         self._record = record
         self._state = state
         self._history = history
+
         self._ceremonies = {ceremony.request.digest: ceremony for ceremony in ceremonies}
         self._main = record.request(record.main_request)
         self._ceremony = self._ceremonies[record.main_request]
@@ -86,14 +87,18 @@ class ReleaseEvents:
     @property
     def changes_by_itself(self) -> bool:
         """Whether more notifications can become due as time passes, even without new log entries."""
+        if any(request.is_open for request in self._record.requests):
+            return True
+
         verdict = self._record.verdict
-        return (
-            any(request.is_open for request in self._record.requests)
-            or verdict.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.HELD)
-            or (verdict.state is ReleaseState.APPROVED and verdict.break_glass)
-            or bool(self._record.deliveries_in(*_UNSETTLED))
-            or (self._expects_signatures() and self._find_signing_time() is None)
-        )
+        if verdict.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.HELD):
+            return True
+        if verdict.state is ReleaseState.APPROVED and verdict.break_glass:
+            return True
+
+        if self._record.deliveries_in(*_UNSETTLED):
+            return True
+        return self._expects_signatures() and self._find_signing_time() is None
 
     def _expects_signatures(self) -> bool:
         """Return whether the release is valid, and was recently approved under the current threshold key."""
@@ -116,46 +121,48 @@ class ReleaseEvents:
 
         The result can include notifications that were already sent or are not yet due.
         """
-        record = self._record
+        yield from self._draw_verdict()
+        if self._record.late_vetoers:
+            yield self._late_veto_notice()
+        yield from self._draw_requests()
+        yield from self._draw_reports_due()
+        yield from self._draw_deliveries()
+
+    def _draw_verdict(self) -> Iterator[Notification]:
         verdict = self._record.verdict
         if verdict.validity is Validity.UNLISTED:
-            pass  # A new log can retire thousands of releases, and everyone is told about the new log.
-        elif record.is_stopped:
+            return  # A new log can retire thousands of releases, and everyone is told about the new log.
+
+        if self._record.is_stopped:
             yield self._stopped_notice()
         elif verdict.state is ReleaseState.NEEDS_WITNESS:
             yield from self._draw_witnesses()
         elif verdict.state is ReleaseState.LAPSED:
-            end = min(verdict.until or record.as_of, record.as_of)
-            # Verifiers notice an expiry by themselves, but learn of a new policy only from the status file.
-            advice = () if end == verdict.until else (_STATUS_ADVICE,)
-            yield self._status_notice(
-                "lapsed", f"Do not use {self._name}: {lapse_text(record)}", *advice, at=end
-            )
+            yield self._lapsed_notice()
         elif verdict.validity is Validity.UNWITNESSED:
             subject = f"Not witnessed in time: {self._name}"
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
         elif verdict.state is ReleaseState.APPROVED:
             yield from self._draw_approved()
 
-        if record.late_vetoers:
-            yield self._late_veto_notice()
-
+    def _draw_requests(self) -> Iterator[Notification]:
         ended = [
             with_signed_end(ceremony, self._state, self._history) for ceremony in self._ceremonies.values()
         ]
         abandoned = {work.request.digest for work in find_abandoned_work(ended, self._state, self._history)}
-        for request in record.requests:
-            events = RequestEvents(record, request, self._ceremonies, self._state)
-            yield from events.draw(is_abandoned=request.digest in abandoned)
 
-        yield from self._draw_reports_due()
-        yield from self._draw_deliveries()
+        for request in self._record.requests:
+            events = RequestEvents(self._record, request, self._ceremonies, self._state)
+            yield from events.draw(is_abandoned=request.digest in abandoned)
 
     def _status_notice(
         self, kind: str, subject: str, *more: str, at: datetime, line: str = ""
     ) -> Notification:
         """Build a status notification for the requester or, unless it is a regular release, for everyone."""
-        line = line or verdict_line(self._record, Viewer())[1]
+        if not line:
+            _, line = verdict_line(self._record, Viewer())
+        sentence = line.removesuffix(".") + "."
+
         is_for_all = self._main.ratifies or self._main.action is not Action.RELEASE
         return Notification(
             kind=kind,
@@ -163,14 +170,23 @@ class ReleaseEvents:
             at=at,
             to=everybody(self._state) if is_for_all else frozenset({self._main.requester}),
             subject=subject,
-            paragraphs=("\n".join([f"{line.removesuffix('.')}.", *more]),),
+            paragraphs=("\n".join([sentence, *more]),),
             command=f"quorumseal show {self._ceremony.release}",
         )
 
+    def _lapsed_notice(self) -> Notification:
+        record = self._record
+        until = record.verdict.until
+        subject = f"Do not use {self._name}: {lapse_text(record)}"
+        if until is not None and until <= record.as_of:
+            return self._status_notice("lapsed", subject, at=until)
+
+        # Verifiers notice an expiry by themselves, but learn of a new policy only from the status file.
+        return self._status_notice("lapsed", subject, _STATUS_ADVICE, at=record.as_of)
+
     def _late_veto_notice(self) -> Notification:
         """Tell everyone that a vetoed release still verifies, because suspending it takes a quorum."""
-        state = self._state
-        first_veto = late_vetoes(self._ceremony.request, self._history, state.policy)[0]
+        first_veto = late_vetoes(self._ceremony.request, self._history, self._state.policy)[0]
         notice = self._status_notice(
             "vetoed",
             f"Vetoed after its approval: {self._name}",
@@ -183,13 +199,17 @@ class ReleaseEvents:
     def _stopped_notice(self) -> Notification:
         verdict = self._record.verdict
         since = self._find_stop_time()
-        stale = stale_signatures_text(self._record, self._state.policy)
-        advice = [_STATUS_ADVICE, *filter(None, [stale])]
+
+        advice = [_STATUS_ADVICE]
+        if stale := stale_signatures_text(self._record, self._state.policy):
+            advice.append(stale)
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
+
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
         if verdict.validity is Validity.REVOKED_KEY:
             return replace(notice, to=notice.to | {AUDIT})
+
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
@@ -224,36 +244,54 @@ class ReleaseEvents:
 
     def _draw_approved(self) -> Iterator[Notification]:
         record = self._record
-        main = self._main
         is_in_doubt = has_unfinished_stop(self._ceremony.request, self._state, self._history, at=record.as_of)
-        since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
-        committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
-        holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)
-        freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
-        until = record.verdict.ratify_by
-        if until and not record.late_vetoers:
-            at = latest_round(since, until, at=record.as_of)
-            notice = self._status_notice(
-                "provisional",
-                f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
-                *describe_approvals(main),
-                at=at,
-                line=f"{self._name} is a break-glass release, which expires without the regular approvals",
-            )
-            yield replace(notice, round=str(at), paragraphs=(*notice.paragraphs, *self._describe_reports()))
-        elif since < freed <= record.as_of:
-            subject = f"The hold on {self._name} has ended"
-            notice = self._status_notice("hold-ended", subject, at=freed, line=f"{self._name} is valid again")
-            yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
-        elif not is_in_doubt and not record.late_vetoers:
-            warnings = warnings_suffix(sum(shared.finding.is_warning for shared in main.findings))
-            subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{warnings}"
-            details = (*describe_approvals(main), *map(delivery_line, record.deliveries))
-            notice = self._status_notice(APPROVED, subject, *details, at=since + MIN_APPROVED_TIME)
-            yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
+        is_undisputed = not is_in_doubt and not record.late_vetoers
 
-        if not is_in_doubt and not record.late_vetoers:
-            yield from self._draw_late_signatures(announced_at=since + MIN_APPROVED_TIME)
+        approved_at = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
+        announced_at = approved_at + MIN_APPROVED_TIME
+        last_hold_end = max(self._hold_ends(), default=approved_at)
+
+        if record.verdict.ratify_by and not record.late_vetoers:
+            yield self._provisional_notice(approved_at, record.verdict.ratify_by)
+        elif approved_at < last_hold_end <= record.as_of:
+            yield self._hold_ended_notice(last_hold_end)
+        elif is_undisputed:
+            yield self._approved_notice(announced_at)
+
+        if is_undisputed:
+            yield from self._draw_late_signatures(announced_at=announced_at)
+
+    def _hold_ends(self) -> Iterator[datetime]:
+        for ceremony in self._ceremonies.values():
+            is_approved_hold = ceremony.is_committed and ceremony.request.action is Action.HOLD
+            if is_approved_hold and ceremony.ceremony.until:
+                yield ceremony.ceremony.until
+
+    def _provisional_notice(self, since: datetime, until: datetime) -> Notification:
+        at = latest_round(since, until, at=self._record.as_of)
+        notice = self._status_notice(
+            "provisional",
+            f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
+            *describe_approvals(self._main),
+            at=at,
+            line=f"{self._name} is a break-glass release, which expires without the regular approvals",
+        )
+        return replace(notice, round=str(at), paragraphs=(*notice.paragraphs, *self._describe_reports()))
+
+    def _hold_ended_notice(self, at: datetime) -> Notification:
+        subject = f"The hold on {self._name} has ended"
+        notice = self._status_notice("hold-ended", subject, at=at, line=f"{self._name} is valid again")
+        return replace(notice, about=f"{notice.about} {at}", to=everybody(self._state))
+
+    def _approved_notice(self, at: datetime) -> Notification:
+        warning_count = sum(shared.finding.is_warning for shared in self._main.findings)
+        outcome = "Ratified" if self._main.ratifies else "Approved"
+        subject = f"{outcome}: {self._name}{warnings_suffix(warning_count)}"
+
+        details = list(describe_approvals(self._main))
+        details += [delivery_line(delivery) for delivery in self._record.deliveries]
+        notice = self._status_notice(APPROVED, subject, *details, at=at)
+        return replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
 
     def _draw_late_signatures(self, *, announced_at: datetime) -> Iterator[Notification]:
         """Announce the signatures that the requester could not fetch when they heard of the approval."""
@@ -288,14 +326,16 @@ class ReleaseEvents:
         record = self._record
         name = self._name
         go_aheads = self._ceremony.declarations(GoAhead)
-        asked = frozenset({self._main.requester, *(go_ahead.signer for go_ahead in go_aheads)})
+        requesters = frozenset({self._main.requester, *(go_ahead.signer for go_ahead in go_aheads)})
+
         for delivery in record.deliveries:
             target = delivery.target
-            to = asked
+            to = requesters
             # The publisher's date identifies a result even after a ratification becomes the main request.
             about = f"{target} {delivery.at}"
             at = delivery.at + MIN_APPROVED_TIME
             advice = f"The command's output is in ~/.quorumseal/publish/{target}/output.log on the publisher."
+
             if delivery.state is DeliveryState.DELIVERED and not record.is_stopped:
                 kind = "delivered"
                 subject = f"Reported as delivered to {target}: {name}"
@@ -316,18 +356,22 @@ class ReleaseEvents:
                 about = f"{record.main_request} {target}"
             else:
                 continue
+
             notice = self._status_notice(kind, subject, at=at, line=delivery_line(delivery))
-            paragraphs = (*notice.paragraphs, *filter(None, [advice]))
-            yield replace(notice, about=about, to=to, paragraphs=paragraphs)
+            if advice:
+                notice = replace(notice, paragraphs=(*notice.paragraphs, advice))
+            yield replace(notice, about=about, to=to)
 
     def _draw_reports_due(self) -> Iterator[Notification]:
         settings = self._state.settings
         if isinstance(settings, Unreadable):  # This version does not know when reports are due.
             return
+
         for step in self._steps(PendingAction.REPORT):
             ceremony = self._ceremonies[step.request or ""]
             start = ceremony.chain[-1].entry.at
             end = start + settings.report_within
+
             due = Notification(
                 kind="report-due",
                 about=ceremony.request.digest,
@@ -339,6 +383,7 @@ class ReleaseEvents:
             )
             if self._record.as_of < end:
                 yield due
+
             subject = f"Incident report overdue for the break-glass release of {self._name}"
             yield replace(due, kind="report-late", at=end, to=due.to | {AUDIT}, subject=subject)
 

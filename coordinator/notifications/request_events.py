@@ -66,16 +66,16 @@ class RequestEvents:
         ceremonies: Mapping[str, CeremonyState],
         state: LogState,
     ) -> None:
-        self._ceremonies = ceremonies
-        ceremony = ceremonies[request.digest]
-        self._regular = record.request(request.escalates) if request.escalates else None
-        self._emergencies = [other for other in record.requests if other.escalates == request.digest]
         self._record = record
         self._request = request
-        self._ceremony = ceremony
+        self._ceremonies = ceremonies
         self._state = state
+
+        self._ceremony = ceremonies[request.digest]
+        self._regular = record.request(request.escalates) if request.escalates else None
+        self._emergencies = [other for other in record.requests if other.escalates == request.digest]
         self._name = f"{record.product} {record.version}"
-        self._asked_at = ceremony.chain[0].entry.at
+        self._asked_at = self._ceremony.chain[0].entry.at
 
     def draw(self, *, is_abandoned: bool) -> Iterator[Notification]:
         """Yield the notifications for this request.
@@ -90,36 +90,52 @@ class RequestEvents:
             if request.action is Action.BREAK_GLASS:
                 yield from self._draw_veto_window(request.veto_deadline)
         elif request.is_open:
-            deciders = self._signers_of(PendingAction.DECIDE)
-            invited = sorted(deciders & approvers_to_notify(self._ceremony, self._state))
-            yield from filter(self._is_worth_sending, map(self._invite, invited))
-            yield from self._offer_vetoes()
-            if request.action is Action.BREAK_GLASS:
-                yield self._break_glass_alert(
-                    everybody(self._state) - {*invited}, "break-glass", "was requested"
-                )
-            elif deciders:
-                yield self._unanswered_notice()
-        elif request.is_interrupted and self._is_requested_again():
-            return
-        elif request.is_interrupted and is_abandoned and request.action is not Action.BREAK_GLASS:
-            # Until the deadline, ``duty_events`` asks people to repeat the request.
-            yield self._never_repeated_notice()
-        elif request.end_reason is EndReason.SUPERSEDED and not request.action.releases:
+            yield from self._draw_open()
+        else:
+            yield from self._draw_ended(is_abandoned=is_abandoned)
+
+    def _draw_open(self) -> Iterator[Notification]:
+        deciders = self._signers_of(PendingAction.DECIDE)
+        invited = deciders & approvers_to_notify(self._ceremony, self._state)
+        for name in sorted(invited):
+            invitation = self._invite(name)
+            if self._is_worth_sending(invitation):
+                yield invitation
+        yield from self._offer_vetoes()
+
+        if self._request.action is Action.BREAK_GLASS:
+            yield self._break_glass_alert(everybody(self._state) - invited, "break-glass", "was requested")
+        elif deciders:
+            yield self._unanswered_notice()
+
+    def _draw_ended(self, *, is_abandoned: bool) -> Iterator[Notification]:
+        request = self._request
+        if request.is_interrupted:
+            if self._is_requested_again():
+                return
+            if is_abandoned and request.action is not Action.BREAK_GLASS:
+                # Until the deadline, ``duty_events`` asks people to repeat the request.
+                yield self._never_repeated_notice()
+                return
+
+        if request.end_reason is EndReason.SUPERSEDED and not request.action.releases:
             # Another hold or revocation has achieved as much, and everyone is told about that one.
             return
-        elif self._ceremony.ended_at is not None and not self._ceremony.is_committed:
+
+        if self._ceremony.is_committed:
+            if request.overrides and not self._record.is_stopped:
+                yield self._override_notice()
+        elif self._ceremony.ended_at is not None:
             is_announced_with_regular = self._regular and _have_failed_together(request, self._regular)
             if not is_announced_with_regular:
                 yield self._ended_notice(self._ceremony.ended_at)
-        elif self._ceremony.is_committed and request.overrides and not self._record.is_stopped:
-            yield self._override_notice()
 
     def _override_notice(self) -> Notification:
         """Tell the vetoers that their version was approved, unless they approved it themselves."""
         request = self._request
         approvers = {approval.signer for approval in request.approvals}
         vetoers = members(self._state).intersection(request.overrides)
+
         release = f"The {request.noun} of {self._name}"
         intro = f"{release} was approved after a veto by {names_text(request.overrides)}."
         return Notification(
@@ -149,40 +165,32 @@ class RequestEvents:
 
     def _command_for(self, action: PendingAction) -> str:
         """Return the command of the request's step with this action, or else the one that only shows it."""
-        commands = (command_text(step, self._record) for step in self._steps if step.action is action)
-        return next(commands, self._review_command)
+        for step in self._steps:
+            if step.action is action:
+                return command_text(step, self._record)
+        return self._review_command
 
     def _is_worth_sending(self, invitation: Notification) -> bool:
         """Return False for a first invitation that the alert about the request's emergency replaces."""
         round_at = latest_round(self._asked_at, self._request.deadline, at=self._record.as_of)
-        if round_at != self._asked_at or self._request.action is not Action.RELEASE:
+        is_reminder = round_at != self._asked_at
+        if is_reminder or self._request.action is not Action.RELEASE:
             return True
+
         informed: set[str] = set()
-        for emergency in (
-            other for other in self._emergencies if other.is_open and not self._request.ratifies
-        ):
+        for emergency in self._emergencies:
+            if not emergency.is_open or self._request.ratifies:
+                continue
             ceremony = self._ceremonies[emergency.digest]
             informed |= approvers_to_notify(ceremony, self._state)
             if emergency.veto_deadline:
-                informed |= {*who_could_veto(ceremony.ceremony, self._state.blocked)}
+                informed.update(who_could_veto(ceremony.ceremony, self._state.blocked))
         return not invitation.to <= informed
 
     def _invite(self, name: str) -> Notification:
         request = self._request
-        now = self._record.as_of
-        round_at = latest_round(self._asked_at, request.deadline, at=now)
-        roles = [
-            role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
-        ]
-        role = f" for the {names_text(roles, 'or')} role" if roles else ""
-        due = time_text(request.deadline)
-        intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
-        if request.action is Action.BREAK_GLASS:
-            intro = f"{self._requester()} asks you to approve or reject this emergency release{role} now."
-        elif not request.action.releases:
-            intro = f"{self._requester()} asks you to review and support this {request.noun}{role} by {due}."
-        elif until := self._record.verdict.ratify_by:
-            intro += f" The emergency approval is valid only until {time_text(until)}."
+        round_at = latest_round(self._asked_at, request.deadline, at=self._record.as_of)
+        intro = self._invitation_intro(name)
 
         # After a veto, people are asked to review the request, and never to approve or ratify it.
         subject = _INVITATION_SUBJECTS[request.kind]
@@ -209,6 +217,25 @@ class RequestEvents:
             phone_links=self._phone_links([name]),
         )
 
+    def _invitation_intro(self, name: str) -> str:
+        """Say what the requester asks of a person, in which role, and by when."""
+        request = self._request
+        roles = [
+            role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
+        ]
+        role = f" for the {names_text(roles, 'or')} role" if roles else ""
+        due = time_text(request.deadline)
+
+        if request.action is Action.BREAK_GLASS:
+            return f"{self._requester()} asks you to approve or reject this emergency release{role} now."
+        if not request.action.releases:
+            return f"{self._requester()} asks you to review and support this {request.noun}{role} by {due}."
+
+        intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
+        if until := self._record.verdict.ratify_by:
+            intro += f" The emergency approval is valid only until {time_text(until)}."
+        return intro
+
     def _invitation_time(self, name: str) -> datetime:
         now = self._record.as_of
         requester = self._request.requester
@@ -216,7 +243,8 @@ class RequestEvents:
             return max(now, self._asked_at + _REQUESTER_INVITATION_DELAY)
 
         for role in self._request.roles:
-            if role.missing == 1 and {name, requester} <= set(role.pending_approvers):
+            shares_role = {name, requester} <= set(role.pending_approvers)
+            if shares_role and role.missing == 1:
                 return max(now, self._asked_at + _SHARED_ROLE_DELAY)
         return now
 
@@ -228,31 +256,39 @@ class RequestEvents:
             yield replace(self._invite(name), round="veto", subject=subject, paragraphs=(text,), command="")
 
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
-        able = self._signers_of(PendingAction.VETO)
+        vetoers = self._signers_of(PendingAction.VETO)
         until = clock_text(end)
         outcome = " ".join(self._predict_outcome())
+
         advice = "If you agree, do nothing. Otherwise, reject the request."
-        alert = self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
+        predicate = f"can be vetoed by you until {until}"
+        alert = self._break_glass_alert(vetoers, "veto", predicate, advice, outcome)
         yield replace(alert, command=self._command_for(PendingAction.VETO))
-        yield self._break_glass_alert(
-            everybody(self._state) - able, "veto", f"can be vetoed until {until}", outcome
-        )
+
+        others = everybody(self._state) - vetoers
+        yield self._break_glass_alert(others, "veto", f"can be vetoed until {until}", outcome)
 
     def _predict_outcome(self) -> Iterator[str]:
         """Yield sentences about what follows the veto window, according to the rules for deliveries."""
         obstacles = predict_emergency(self._ceremony.request, self._state)
-        if published := [target.name for target, obstacle in obstacles.items() if obstacle is None]:
+        published = [target.name for target, obstacle in obstacles.items() if obstacle is None]
+        withheld = [target.name for target, obstacle in obstacles.items() if obstacle is not None]
+
+        if published:
             yield f"If no one vetoes it, it will be published to {names_text(published)} after that time."
         else:
             yield "If no one vetoes it, its bundle will be ready after that time, once a witness cosigns."
-        if others := [target.name for target, obstacle in obstacles.items() if obstacle is not None]:
-            yield f"It will not be published to {names_text(others, 'or')} without further action."
+        if withheld:
+            yield f"It will not be published to {names_text(withheld, 'or')} without further action."
 
     def _break_glass_alert(self, to: frozenset[str], kind: str, predicate: str, *advice: str) -> Notification:
         request = self._request
-        until = self._ceremony.ceremony.until
         intro = f"{self._requester()} requested an emergency release of {self._name} without the full quorum."
-        expiry = (f"The release would expire on {time_text(until)}, unless it is ratified.",) if until else ()
+        summary = "\n".join([intro, *_describe_vetoes(request), *describe_approvals(request)])
+        paragraphs = [summary, *advice]
+        if until := self._ceremony.ceremony.until:
+            paragraphs.append(f"The release would expire on {time_text(until)}, unless it is ratified.")
+
         return Notification(
             kind=kind,
             about=request.digest,
@@ -260,11 +296,7 @@ class RequestEvents:
             at=self._record.as_of,
             to=to,
             subject=f"Break-glass: {self._name} {predicate}",
-            paragraphs=(
-                "\n".join([intro, *_describe_vetoes(request), *describe_approvals(request)]),
-                *advice,
-                *expiry,
-            ),
+            paragraphs=tuple(paragraphs),
             command=self._review_command,
             phone_links=self._phone_links(to),
         )
@@ -285,6 +317,7 @@ class RequestEvents:
         request = self._request
         _, line = request_line(self._record, request, Viewer())
         subject = ended_headline(self._record, request)
+
         is_emergency = request.action is Action.BREAK_GLASS
         if any(_have_failed_together(emergency, request) for emergency in self._emergencies):
             is_emergency = True
@@ -328,11 +361,11 @@ class RequestEvents:
         )
 
         # Nobody owes an optional step, so no other message mentions it.
-        step = next((step for step in self._steps if step.is_optional and step.refusal is None), None)
-        if step is None:
-            return notice
-        label = f"To {purpose_text(step, self._record)}, {names_text(step.signers, 'or')} can run:"
-        return replace(notice, paragraphs=(text, label), command=command_text(step, self._record))
+        for step in self._steps:
+            if step.is_optional and step.refusal is None:
+                label = f"To {purpose_text(step, self._record)}, {names_text(step.signers, 'or')} can run:"
+                return replace(notice, paragraphs=(text, label), command=command_text(step, self._record))
+        return notice
 
     def _is_overtaken(self) -> bool:
         """Return whether this is an emergency that ended because its regular request was approved first."""
@@ -345,15 +378,28 @@ class RequestEvents:
         A phone cannot approve an emergency, and a veto of the regular request ends both. Whoever has that
         veto therefore gets a link to the regular request.
         """
-        vetoers = set[str]()
-        regular = self._regular
-        if regular and regular.is_open and (rule := self._ceremonies[regular.digest].ceremony.rule):
-            vetoers = {signer.name for signer in self._state.policy.signers if signer.roles & rule.veto}
-        return {
-            name: (page, regular.digest if regular and name in vetoers else self._request.digest)
-            for name in names
-            if (page := find_passkey_page(name, self._ceremony, self._state))
-        }
+        vetoers = self._vetoers_of_regular()
+
+        links = {}
+        for name in names:
+            page = find_passkey_page(name, self._ceremony, self._state)
+            if not page:
+                continue
+            if self._regular and name in vetoers:
+                links[name] = (page, self._regular.digest)
+            else:
+                links[name] = (page, self._request.digest)
+        return links
+
+    def _vetoers_of_regular(self) -> set[str]:
+        """Return who has a veto on the open request that this emergency escalates, if there is one."""
+        if not self._regular or not self._regular.is_open:
+            return set()
+
+        rule = self._ceremonies[self._regular.digest].ceremony.rule
+        if not rule:
+            return set()
+        return {signer.name for signer in self._state.policy.signers if signer.roles & rule.veto}
 
     @property
     def _link_round(self) -> str:
@@ -362,7 +408,9 @@ class RequestEvents:
 
     def _requester(self) -> str:
         request = self._request
-        return request.requester + (f" (through {request.machine_signer})" if request.machine_signer else "")
+        if request.machine_signer:
+            return f"{request.requester} (through {request.machine_signer})"
+        return request.requester
 
     @property
     def _review_command(self) -> str:
@@ -371,11 +419,11 @@ class RequestEvents:
 
 def _have_failed_together(emergency: RequestRecord, regular: RequestRecord) -> bool:
     """Return whether one event, such as a veto, ended both an emergency and its regular request."""
-    has_failed = (
-        request.end_reason is not EndReason.COMMITTED and not request.is_interrupted
-        for request in (emergency, regular)
-    )
-    return emergency.ended_at == regular.ended_at and all(has_failed)
+    return emergency.ended_at == regular.ended_at and _has_failed(emergency) and _has_failed(regular)
+
+
+def _has_failed(request: RequestRecord) -> bool:
+    return request.end_reason is not EndReason.COMMITTED and not request.is_interrupted
 
 
 def _describe_vetoes(request: RequestRecord) -> Iterator[str]:
@@ -387,7 +435,8 @@ def _describe_vetoes(request: RequestRecord) -> Iterator[str]:
 def _describe_missing(request: RequestRecord) -> str:
     """Say for whom a request is waiting, and which roles still lack approvals."""
     text = f"The request {missing_text(request, Viewer())}."
-    if roles := [f"{role.missing} from {role.label}" for role in request.roles if role.missing > 0]:
+    roles = [f"{role.missing} from {role.label}" for role in request.roles if role.missing > 0]
+    if roles:
         text += f" Missing approvals: {names_text(roles)}."
     return text
 
@@ -401,8 +450,11 @@ def describe_approvals(request: RequestRecord) -> Iterator[str]:
     """Yield sentences that say who has approved, and how many warnings they accepted."""
     by_count = defaultdict(list)
     for approval in request.approvals:
-        name = approval.signer + (" (by phone)" if approval.by_passkey else "")
+        name = approval.signer
+        if approval.by_passkey:
+            name += " (by phone)"
         by_count[len(approval.accepted_warnings)].append(name)
+
     for count, names in sorted(by_count.items()):
         accepted = f" and accepted {count_text(count, 'warning')}" if count else ""
         yield f"{names_text(names)} approved{accepted}."
