@@ -80,44 +80,69 @@ class ReleaseExporter:
         has_news = self._context.entries(cursor.position, wait_seconds=wait_seconds)
         if not self._context.is_serving:
             return
-        if not self.acceptances <= (cursor.acceptances or frozenset()):
-            cursor = replace(cursor, acceptances=self.acceptances, scans=(*(cursor.scans or ()), Scan()))
+
+        new_acceptances = self.acceptances.difference(cursor.acceptances or ())
+        if new_acceptances:
+            scans = cursor.scans or ()
+            cursor = replace(cursor, acceptances=self.acceptances, scans=(*scans, Scan()))
         if has_news or cursor.scans:
             cursor = self._advance(cursor)
+
+        finished = self._process_queue(cursor.due, stop)
+        still_due = tuple(release for release in cursor.due if release not in finished)
+
+        new_cursor = write_file(replace(cursor, due=still_due))
+        if new_cursor != stored_cursor:
+            self._context.put_value(DIRECTORY, CURSOR_KEY, new_cursor)
+
+    def _process_queue(self, releases: tuple[str, ...], stop: threading.Event) -> set[str]:
+        """Attempt releases until the time is up, and return those that can leave the queue."""
         # Return to the log soon, so that withdrawing a newly revoked release does not wait for a backlog.
         ends_at = time.monotonic() + WAIT_SECONDS
+
         finished = set()
-        for release in sorted(cursor.due, key=lambda name: self._retries.get(name, (0.0,))[0]):
+        for release in sorted(releases, key=self._retry_time):
             if stop.is_set() or time.monotonic() > ends_at:
                 break
-            if self._attempt(release):
+            is_finished = self._attempt(release)
+            if is_finished:
                 finished.add(release)
-        cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
-        if (written := write_file(cursor)) != stored_cursor:
-            self._context.put_value(DIRECTORY, CURSOR_KEY, written)
+        return finished
+
+    def _retry_time(self, release: str) -> float:
+        retry_at, _ = self._retries.get(release, (0.0, WAIT_SECONDS))
+        return retry_at
 
     def _advance(self, cursor: ExportCursor) -> ExportCursor:
         # Failing releases do not count as work, so a signing outage cannot stop a scan that withdraws files.
-        is_busy = len({*cursor.due} - self._retries.keys()) >= MAX_PAGE_RELEASES
+        is_busy = len(set(cursor.due) - self._retries.keys()) >= MAX_PAGE_RELEASES
         with self._context.log() as (state, history):
-            new = [*scans_since(cursor.position, state, history)]
-            touched, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
+            new_scans = list(scans_since(cursor.position, state, history))
+            touched, scans = read_page(new_scans, cursor.scans or (), state, history, is_busy=is_busy)
+
         due = tuple(dict.fromkeys([*touched, *cursor.due]))
-        for release in (*touched, *due[MAX_BACKLOG_ITEMS:]):
+        overflow = due[MAX_BACKLOG_ITEMS:]
+        for release in (*touched, *overflow):
             self._retries.pop(release, None)
-        # The releases that do not fit are found again by a later scan of everything.
-        scans += (Scan(),) if due[MAX_BACKLOG_ITEMS:] else ()
+
+        if overflow:
+            # The releases that do not fit are found again by a later scan of everything.
+            scans += (Scan(),)
         return replace(cursor, position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans or None)
 
     def _attempt(self, release: str) -> bool:
-        due, pause = self._retries.get(release, (0, WAIT_SECONDS))
-        if time.monotonic() < due:
+        retry_at, pause = self._retries.get(release, (0, WAIT_SECONDS))
+        if time.monotonic() < retry_at:
             return False
+
         with reporting(self._context, DIRECTORY, release):
-            if self._reconcile(release):
+            is_finished = self._reconcile(release)
+            if is_finished:
                 self._retries.pop(release, None)
                 return True
-        self._retries[release] = time.monotonic() + pause, min(2 * pause, MAX_PAUSE_SECONDS)
+
+        next_pause = min(2 * pause, MAX_PAUSE_SECONDS)
+        self._retries[release] = (time.monotonic() + pause, next_pause)
         return False
 
     def _reconcile(self, release: str) -> bool:
@@ -129,30 +154,44 @@ class ReleaseExporter:
         """
         record = find_export(self._context.get_value, release)
         with self._context.log() as (state, history):
-            cases = find_ceremonies(history, index_keys.released(*release.split("@", 1)))
-            conditions = {
-                validity_of(ceremony_state, state, history, at=self._context.now()).condition: ceremony_state
-                for ceremony_state in cases
-                if ceremony_state.release == release
-            }
-        ceremony_state = conditions.get(Validity.GOOD)
-        wanted = None
-        if ceremony_state:
-            key = find_release_key(state.policy, ceremony_state.request.product)
-            wanted = ExportRecord(request=ceremony_state.request.digest, key=key.id if key else "")
-        if record is not None and ExportRecord(request=record.request, key=record.key) != wanted:
-            store_export(self._context.put_value, release, replace(record, is_done=False))
-            self._context.publish_signatures(release, {})
-            store_export(self._context.put_value, release, record := None)
-        elif wanted is None:
+            by_validity = {}
+            for ceremony in find_ceremonies(history, index_keys.released(*release.split("@", 1))):
+                if ceremony.release == release:
+                    validity = validity_of(ceremony, state, history, at=self._context.now())
+                    by_validity[validity.condition] = ceremony
+
+        if valid := by_validity.get(Validity.GOOD):
+            key = find_release_key(state.policy, valid.request.product)
+            wanted = ExportRecord(request=valid.request.digest, key=key.id if key else "")
+            self._ensure_published(valid, wanted, record)
+        elif record is not None:
+            self._withdraw(release, record)
+        else:
             # A restore can lose the record of files that are still published.
             self._context.publish_signatures(release, {})
-        if ceremony_state is not None and wanted is not None and not (record and record.is_done):
+
+        return Validity.HELD not in by_validity
+
+    def _ensure_published(
+        self, ceremony: CeremonyState, wanted: ExportRecord, record: ExportRecord | None
+    ) -> None:
+        """Publish a valid release's files, after withdrawing those of another request or key."""
+        if record is not None and ExportRecord(request=record.request, key=record.key) != wanted:
+            self._withdraw(ceremony.release, record)
+            record = None
+
+        if record is None:
             # Record the attempt first, so that partly published files are also withdrawn later.
-            if record is None:
-                store_export(self._context.put_value, release, wanted)
-            self._publish(ceremony_state, record or wanted)
-        return Validity.HELD not in conditions
+            store_export(self._context.put_value, ceremony.release, wanted)
+            self._publish(ceremony, wanted)
+        elif not record.is_done:
+            self._publish(ceremony, record)
+
+    def _withdraw(self, release: str, record: ExportRecord) -> None:
+        # The record changes first, so that a crash cannot leave it claiming that the files are published.
+        store_export(self._context.put_value, release, replace(record, is_done=False))
+        self._context.publish_signatures(release, {})
+        store_export(self._context.put_value, release, None)
 
     def _publish(self, ceremony: CeremonyState, record: ExportRecord) -> None:
         """Make and publish a release's files, or record the key share holders that they are waiting for."""

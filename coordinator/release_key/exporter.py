@@ -43,20 +43,25 @@ def make_files(
         key = find_release_key(state.policy, ceremony.request.product)
     if key is None:
         return {}
-    shared = threshold_keys_of(state.policy).get(ceremony.request.product)
+
+    threshold_key = threshold_keys_of(state.policy).get(ceremony.request.product)
     try:
-        check_may_sign(key, ceremony.ceremony, state.policy, for_demo=bool(shared) and is_demo(state.policy))
+        for_demo = threshold_key is not None and is_demo(state.policy)
+        check_may_sign(key, ceremony.ceremony, state.policy, for_demo=for_demo)
     except UserFacingError as error:
         if error.code != OUTDATED or is_recent(ceremony, at=context.now()):
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
+
     messages = messages_of(organization, ceremony.request, ceremony.policy, key)
-    if shared:
+    signatures: Mapping[bytes, bytes]
+    if threshold_key:
         _require_fresh_status(context)
-        signatures: Mapping[bytes, bytes] = signer.sign(state, shared, key, ceremony.request.digest, messages)
+        signatures = signer.sign(state, threshold_key, key, ceremony.request.digest, messages)
     else:
         signatures = _sign(context, ceremony, messages)
+
     try:
         return files_of(organization, ceremony.request, ceremony.policy, key, signatures)
     except BadSignatureError:
@@ -69,6 +74,7 @@ def _sign(
     """Request signatures from the signing host, and return them by message without verifying them."""
     command = read_command(context.settings_file, ceremony.request.product)
     _require_fresh_status(context)
+
     published = context.published(ceremony.request.digest)
     response = request_signatures(command, SignRequest(bundle=published.bundle, status=published.status))
     return dict(zip(messages, response.signatures, strict=False))
@@ -81,16 +87,19 @@ def _require_fresh_status(context: ServiceContext) -> None:
     old if the host was unreachable for a while, or if a witness cosigned late.
     """
     with context.log() as (state, history):
-        found = find_witnessed_status(state, history)
-    since = context.now() - MAX_STATUS_AGE * 0.75
-    if found is None or found.entry.policy != state.policy.digest or found.entry.at <= since:
-        context.renew_status(MAX_STATUS_AGE / 2)
-        reason = "The release key cannot sign until the witnesses have cosigned the current log"
-        next_step = "Ask a witness to run:"
-        raise UserFacingError(
-            "release.unwitnessed",
-            reason,
-            next_step,
-            cause="release_key",
-            command="quorumseal agent run --once",
-        )
+        status = find_witnessed_status(state, history)
+
+    fresh_after = context.now() - MAX_STATUS_AGE * 0.75
+    if status is not None:
+        has_active_policy = status.entry.policy == state.policy.digest
+        if has_active_policy and status.entry.at > fresh_after:
+            return
+
+    context.renew_status(MAX_STATUS_AGE / 2)
+    raise UserFacingError(
+        "release.unwitnessed",
+        "The release key cannot sign until the witnesses have cosigned the current log",
+        "Ask a witness to run:",
+        cause="release_key",
+        command="quorumseal agent run --once",
+    )

@@ -31,7 +31,11 @@ class _Mailbox:
     reply: wire.SigningReply | None = None
 
     def deliver(self) -> None:
-        if self.task is not None and not self.poll.done() and self.poll.set_running_or_notify_cancel():
+        if self.task is None or self.poll.done():
+            return
+
+        is_still_polling = self.poll.set_running_or_notify_cancel()
+        if is_still_polling:
             self.poll.set_result(self.task)
 
 
@@ -51,10 +55,12 @@ class HolderMailboxes:
             mailbox = self._mailbox(agent)
             if not self._is_running(mailbox):
                 self.has_returned.set()
+
             if mailbox.task is not None and request.reply.task_id == mailbox.task.id:
                 mailbox.task = None
                 mailbox.reply = request.reply
                 self._changed.notify_all()
+
             mailbox.polled_at = time.monotonic()
             mailbox.acceptance = request.acceptance
             mailbox.poll = Future()
@@ -81,10 +87,13 @@ class HolderMailboxes:
                 mailbox.task = task
                 mailbox.reply = None
                 mailbox.deliver()
+
             self._changed.wait_for(lambda: not any(box.task for box in running.values()), MAX_REPLY_SECONDS)
             replies = {name: mailbox.reply for name, mailbox in running.items() if mailbox.reply is not None}
+
             for mailbox in running.values():
-                mailbox.task = mailbox.reply = None
+                mailbox.task = None
+                mailbox.reply = None
         return replies
 
     def _mailbox(self, agent: str) -> _Mailbox:

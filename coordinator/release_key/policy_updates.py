@@ -44,7 +44,8 @@ class PolicySender:
     @property
     def receipts(self) -> tuple[Envelope, ...]:
         """The signing hosts' receipts for the last policy that was sent."""
-        return tuple(self._progress[1].values())
+        _, receipts = self._progress
+        return tuple(receipts.values())
 
     def follow(self, stop: threading.Event) -> None:
         """Send each new policy within a second, and retry failed attempts, until ``stop`` is set."""
@@ -61,30 +62,36 @@ class PolicySender:
         """Send the active policy once to each host that has not confirmed it. ``doctor`` shows failures."""
         with self._context.log() as (state, history):
             update = PolicyUpdate(signed=load_policy(history, state.policy.digest).signed)
-        tried, earlier = self._progress
-        receipts = dict(earlier) if tried == state.policy.digest else {}
+
+        last_sent, earlier_receipts = self._progress
+        receipts = dict(earlier_receipts) if last_sent == state.policy.digest else {}
+
         with reporting(self._context, TABLE):
+            configured = read_commands(self._context.settings_file)
+            commands = {command for command in configured.values() if command}
+
             failures = []
-            for command in (
-                set(filter(None, read_commands(self._context.settings_file).values())) - receipts.keys()
-            ):
+            for command in commands - receipts.keys():
                 try:
                     receipts[command] = send_policy(command, update)
                 except UserFacingError as failure:
                     failures.append(failure)
             if failures:
                 raise _not_confirmed(failures[0].reason, failures[0].next_step)
+
             if unconfirmed := find_unconfirmed_keys(state, receipts.values()):
                 cause = f"No command under [{TABLE}] in coordinator.toml uses {fingerprint(unconfirmed[0])}"
                 raise _not_confirmed(
                     cause,
                     'Add the settings that "quorumseal release-key create" printed to coordinator.toml.',
                 )
+
         self._progress = state.policy.digest, receipts
 
     def _has_new_policy(self) -> bool:
         with self._context.log() as (state, _):
-            return state.policy.digest != self._progress[0]
+            last_sent, _ = self._progress
+            return state.policy.digest != last_sent
 
 
 def _not_confirmed(cause: str, next_step: str) -> UserFacingError:

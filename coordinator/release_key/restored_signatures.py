@@ -34,8 +34,10 @@ def restore_signatures(source: Storage, target: Storage, *, at: datetime) -> Non
             request = approved_request(restored, commit)
             if not request.action.releases:
                 continue
+
             release = load_ceremony(restored, request.digest)
-            if validity_of(release, head.state, restored, at=at).condition is Validity.GOOD:
+            validity = validity_of(release, head.state, restored, at=at)
+            if validity.condition is Validity.GOOD:
                 _restore_release(release, head.state, backup, restored)
 
 

@@ -37,6 +37,7 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
     )
     if not _wait_for_release_key(context, stop):
         return
+
     # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
     threading.Thread(target=sender.follow, args=(stop,), name="policy sender", daemon=True).start()
     exporter = ReleaseExporter(context, partial(make_files, context, signer))
@@ -66,6 +67,7 @@ def _wait_for_release_key(context: ServiceContext, stop: threading.Event) -> boo
                 if LoggedPolicy.of(stored).policy.release_keys:
                     return True
             last_checked = state.size - 1
+
         if stop.wait(_PAUSE_SECONDS):
             return False
 
@@ -73,18 +75,24 @@ def _wait_for_release_key(context: ServiceContext, stop: threading.Event) -> boo
 def _find_status(context: ServiceContext, sender: PolicySender, release: str) -> ReleaseKeyStatus:
     """Answer ``GetReleaseKeyStatus`` about one release, or about every signature that is waiting."""
     with context.log() as (state, history):
-        keys = [key.key for key in threshold_keys_of(state.policy).values()]
+        key_ids = [key.key for key in threshold_keys_of(state.policy).values()]
         if release:
             facts = read_signing_facts(context.get_value, history, release)
             unsigned = [release] if facts.lacks_signature else []
         else:
-            unsigned = list(
-                islice(find_unsigned_releases(context.get_value, history), MAX_WAITING_SIGNATURES)
-            )
+            all_unsigned = find_unsigned_releases(context.get_value, history)
+            unsigned = list(islice(all_unsigned, MAX_WAITING_SIGNATURES))
+
+    receipts = sender.receipts
+    certificates = {}
+    for key_id in key_ids:
+        if signature := context.get_value(CERTIFICATES, key_id):
+            certificates[key_id] = signature
+    waiting = list(context.find_waiting(release).items())
 
     return ReleaseKeyStatus(
-        receipts=sender.receipts,
-        certificates={key: signature for key in keys if (signature := context.get_value(CERTIFICATES, key))},
-        waiting=dict([*context.find_waiting(release).items()][:MAX_WAITING_SIGNATURES]),
+        receipts=receipts,
+        certificates=certificates,
+        waiting=dict(waiting[:MAX_WAITING_SIGNATURES]),
         unsigned=tuple(unsigned),
     )

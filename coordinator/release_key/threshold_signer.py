@@ -43,21 +43,22 @@ class ThresholdSigner:
 
     def acceptances(self, state: LogState) -> frozenset[str]:
         """Return a set that gains a member whenever a holder might sign something that it has refused."""
-        agents = (
-            agent
-            for key in threshold_keys_of(state.policy).values()
-            for agent in _agents(key, state).values()
-        )
-        known = filter(None, map(self.mailboxes.acceptance_of, agents))
-        return frozenset(digest_of(f"{state.policy.digest} {acceptance}".encode()) for acceptance in known)
+        digests = set()
+        for key in threshold_keys_of(state.policy).values():
+            for agent in _agents(key, state).values():
+                if acceptance := self.mailboxes.acceptance_of(agent):
+                    digests.add(digest_of(f"{state.policy.digest} {acceptance}".encode()))
+        return frozenset(digests)
 
     def certify_keys(self, state: LogState) -> None:
         """Have each new key sign its OpenPGP certificate, which is one of the public key files."""
         acceptances = self.acceptances(state)
-        (before, retry_at) = self._certify_after
-        if acceptances == before and time.monotonic() < retry_at:
+        earlier_acceptances, retry_at = self._certify_after
+        if acceptances == earlier_acceptances and time.monotonic() < retry_at:
             return
-        self._products.update(keys := threshold_keys_of(state.policy))
+
+        keys = threshold_keys_of(state.policy)
+        self._products.update(keys)
         for product in self._products:
             with reporting(self._context, CERTIFICATES, product):
                 key = keys.get(product)
@@ -66,6 +67,7 @@ class ThresholdSigner:
                     message = certificate_message(state.root.organization, public)
                     signatures = self.sign(state, key, public, "", [message])
                     self._context.put_value(CERTIFICATES, key.key, signatures[message])
+
         self._certify_after = acceptances, time.monotonic() + _RETRY_SECONDS
 
     def sign(
@@ -84,19 +86,23 @@ class ThresholdSigner:
             HoldersAwaitedError: A holder was not running, refused, or sent invalid data.
         """
         agents = _agents(key, state)
-        _require_none(dict.fromkeys(key.holders - agents.keys(), HolderReason.UNLISTED))
+        unlisted = key.holders - agents.keys()
+        _require_none(dict.fromkeys(unlisted, HolderReason.UNLISTED))
+
         signatures = {}
         for index, message in enumerate(messages):  # A holder has nonces for only one message at a time.
             task = partial(wire.SigningTask, key_id=key.key, request_digest=request, message_index=index)
             commitments = self._ask(agents, key, task(), read_commitment)
-            parts = self._ask(agents, key, task(commitments=commitments.values()), check_scalar)
+            signature_shares = self._ask(agents, key, task(commitments=commitments.values()), check_scalar)
+
             signing = SigningRound(public.raw, message, commitments)
-            signatures[message] = signing.aggregate(parts)
+            signature = signing.aggregate(signature_shares)
             try:  # Verifying the sum is much faster than verifying every signature share.
-                public.verify(signatures[message], message)
+                public.verify(signature, message)
             except QuorumsealError:
-                _blame(signing, parts, key)
+                _blame(signing, signature_shares, key)
                 raise
+            signatures[message] = signature
         return signatures
 
     def _ask(
@@ -108,6 +114,8 @@ class ThresholdSigner:
     ) -> dict[int, bytes]:
         """Run one round, and return the holders' checked values by participant number, in that order."""
         replies = self.mailboxes.ask(agents, task)
+
+        # Each holder counts as failed until its value has passed the check.
         reasons = dict.fromkeys(agents, HolderReason.NOT_RUNNING)
         for name, reply in replies.items():
             reasons[name] = HolderReason.read(reply.refusal) if reply.refusal else HolderReason.INVALID
@@ -115,6 +123,7 @@ class ThresholdSigner:
                 check(reply.value)
                 del reasons[name]
         _require_none(reasons)
+
         return {number: replies[share.holder].value for number, share in enumerate(key.shares, start=1)}
 
 
@@ -124,12 +133,12 @@ def _agents(key: ThresholdKey, state: LogState) -> dict[str, str]:
     return {agent.name: agent.key.id for agent in listed if agent.key.id not in state.blocked}
 
 
-def _blame(signing: SigningRound, parts: Mapping[int, bytes], key: ThresholdKey) -> None:
+def _blame(signing: SigningRound, signature_shares: Mapping[int, bytes], key: ThresholdKey) -> None:
     """Raise the error that names the holders whose signature shares are invalid, if there are any."""
     reasons = {}
     for number, share in enumerate(key.shares, start=1):
         try:
-            signing.check_signature_share(number, parts[number], share.point)
+            signing.check_signature_share(number, signature_shares[number], share.point)
         except QuorumsealError:
             reasons[share.holder] = HolderReason.INVALID
     _require_none(reasons)
@@ -137,6 +146,5 @@ def _blame(signing: SigningRound, parts: Mapping[int, bytes], key: ThresholdKey)
 
 def _require_none(reasons: Mapping[str, HolderReason]) -> None:
     if reasons:
-        raise HoldersAwaitedError(
-            [AwaitedHolder(name=name, reason=reasons[name]) for name in sorted(reasons)]
-        )
+        holders = [AwaitedHolder(name=name, reason=reasons[name]) for name in sorted(reasons)]
+        raise HoldersAwaitedError(holders)
