@@ -82,11 +82,13 @@ class EmailChannel(Frozen):
         if self.security is SmtpSecurity.TLS:
             tls = self.client.tls or tls_context(None)
             connected = tls.wrap_socket(connected, server_hostname=self.host)
+
         with closing(_Smtp(connected, self.host, self.port)) as client:
             if self.security is SmtpSecurity.STARTTLS:
                 client.starttls(context=self.client.tls or tls_context(None))
             if self.login is not None:
                 client.login(*self.login)
+
             client.send_message(mail, self.sender, [mailbox])
             with suppress(OSError):  # The server has already accepted the email.
                 client.quit()
@@ -98,8 +100,9 @@ class _Smtp(smtplib.SMTP):
     def __init__(self, connected: socket.socket, host: str, port: int) -> None:
         self._connected = connected
         name = socket.gethostname()  # By default, smtplib does a DNS lookup, which can take seconds.
-        literal = f"[{connected.getsockname()[0]}]"
-        super().__init__(host, port, local_hostname=name if "." in name else literal)
+        address_literal = f"[{connected.getsockname()[0]}]"
+        local_hostname = name if "." in name else address_literal
+        super().__init__(host, port, local_hostname=local_hostname)
 
     def _get_socket(self, *_: object) -> socket.socket:
         return self._connected
@@ -112,18 +115,30 @@ def _write_email(message: Message, sender: str, mailbox: str, at: datetime) -> E
     mail["To"] = mailbox
     mail["Subject"] = message.subject  # There is no prefix, because a lock screen shows about 60 characters.
     mail["Date"] = format_datetime(at)
+
     mail["Message-ID"] = f"<{message.id}@{domain}>"
     if message.release:  # Mail programs show the messages about one release as one thread.
         thread = sha256(f"{message.organization} {message.release}".encode()).hexdigest()
         mail["References"] = f"<{thread}@{domain}>"
+
     mail["List-Id"] = f"<quorumseal.{domain}>"
     mail["Auto-Submitted"] = "auto-generated"
     mail["Quorumseal-Kind"] = message.notification.kind
-    lines = "\n\n".join(message.notification.paragraphs).split("\n")
-    text = "\n".join(map(_wrap, lines))
-    parts = (text, COMMAND_INDENT + message.command if message.command else None, message.link)
-    mail.set_content("\n\n".join(filter(None, parts)) + "\n")
+
+    mail.set_content(_write_body(message))
     return mail
+
+
+def _write_body(message: Message) -> str:
+    lines = "\n\n".join(message.notification.paragraphs).split("\n")
+    text = "\n".join(_wrap(line) for line in lines)
+
+    parts = [text] if text else []
+    if message.command:
+        parts.append(COMMAND_INDENT + message.command)
+    if message.link:
+        parts.append(message.link)
+    return "\n\n".join(parts) + "\n"
 
 
 def _wrap(line: str) -> str:

@@ -132,8 +132,10 @@ def latest_round(start: datetime, end: datetime, *, at: datetime) -> datetime:
 
     Several missed reminders therefore result in only one.
     """
+    reminders = sorted([half_time(start, end), end - LAST_CALL])
+
     latest = start
-    for instant in sorted((half_time(start, end), end - LAST_CALL)):
-        if latest + MIN_REMINDER_GAP <= instant <= at:
-            latest = instant
+    for reminder in reminders:
+        if latest + MIN_REMINDER_GAP <= reminder <= at:
+            latest = reminder
     return latest

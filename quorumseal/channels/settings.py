@@ -70,30 +70,42 @@ def read_settings(
     fields.require_known("dashboard", *names)
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
-    dashboard = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
-    if dashboard is not None:
+
+    dashboard = None
+    if "dashboard" in fields:
+        dashboard = fields.text("dashboard").rstrip("/")
         _read_address(dashboard, fields.path("dashboard"))
+
     channels = {name: _read_channel(fields.object(name), directory) for name in names}
     for name, channel in channels.items():
-        if isinstance(channel, EmailChannel) and not (channel.mailboxes or has_addresses):
+        lacks_recipients = isinstance(channel, EmailChannel) and not channel.mailboxes
+        if lacks_recipients and not has_addresses:
             raise fields.object(name).invalid_field("to", "a table of email addresses")
+
     return NotificationSettings(channels=channels, dashboard=dashboard)
 
 
 def _read_channel(fields: FieldReader, directory: Path) -> Channel:
     fields.require_known("kind", "authorities", "to", "url", "url_file", "secret_file", *_EMAIL_KEYS)
     kind = fields.choice("kind", ChannelKind)
-    try:
-        tls = tls_context(directory / fields.text("authorities")) if "authorities" in fields else None
-    except OSError:  # Omit the error's message, which can quote the file's contents.
-        raise fields.invalid_field("authorities", "a file that contains CA certificates") from None
+
+    tls = None
+    if "authorities" in fields:
+        try:
+            tls = tls_context(directory / fields.text("authorities"))
+        except OSError:  # Omit the error's message, which can quote the file's contents.
+            raise fields.invalid_field("authorities", "a file that contains CA certificates") from None
     client = HttpClient(seconds=MAX_SEND_SECONDS, tls=tls)
+
     if kind is ChannelKind.MAIL:
         return _read_mail(fields, directory, client)
+
     only = frozenset(fields.texts("to")) if "to" in fields else None
     if kind is ChannelKind.SLACK:
-        url = _read_address(_read_secret(fields, "url_file", directory), fields.path("url_file"))
+        secret_url = _read_secret(fields, "url_file", directory)
+        url = _read_address(secret_url, fields.path("url_file"))
         return SlackChannel(address=url, only=only, client=client)
+
     secrets = find_secrets(_read_secret(fields, "secret_file", directory))
     if secrets is None:
         raise fields.invalid_field(
@@ -106,15 +118,19 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
 def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> EmailChannel:
     server = MAIL_SERVER.fullmatch(fields.text("server"))
     security = fields.choice("security", SmtpSecurity)
-    if server is None or not 0 < int(server[2]) < 1 << 16:
+    if server is None or not 1 <= int(server[2]) <= 65535:
         raise fields.invalid_field("server", "HOST:PORT")
-    login = (
-        (fields.text("user"), _read_secret(fields, "password_file", directory)) if "user" in fields else None
-    )
-    if login and security is SmtpSecurity.PLAIN:
-        raise fields.invalid_field("security", "starttls or tls, because a password is configured")
-    if login and not "".join(login).isascii():
-        raise FormatError(f"{fields.path('user')} and its password must be ASCII")
+    host, port = server.groups()
+
+    login = None
+    if "user" in fields:
+        user = fields.text("user")
+        password = _read_secret(fields, "password_file", directory)
+        if security is SmtpSecurity.PLAIN:
+            raise fields.invalid_field("security", "starttls or tls, because a password is configured")
+        if not user.isascii() or not password.isascii():
+            raise FormatError(f"{fields.path('user')} and its password must be ASCII")
+        login = (user, password)
 
     mailboxes = {}
     if "to" in fields:
@@ -122,8 +138,8 @@ def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> Emai
         mailboxes = {name: _read_mailbox(people, name) for name in people.names()}
 
     return EmailChannel(
-        host=server[1].strip("[]"),
-        port=int(server[2]),
+        host=host.strip("[]"),
+        port=int(port),
         security=security,
         sender=_read_mailbox(fields, "sender"),
         login=login,
@@ -133,7 +149,8 @@ def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> Emai
 
 
 def _read_mailbox(fields: FieldReader, name: str) -> str:
-    if not ADDRESS.fullmatch(text := fields.text(name)):
+    text = fields.text(name)
+    if not ADDRESS.fullmatch(text):
         raise fields.invalid_field(name, "one email address, without a display name")
     return text
 
@@ -147,4 +164,6 @@ def _read_address(text: str, where: str) -> HttpUrl:
 
 
 def _read_secret(fields: FieldReader, name: str, directory: Path) -> str:
-    return read_bytes(str(directory / fields.text(name)), _MAX_SECRET_BYTES).decode(errors="replace").strip()
+    path = directory / fields.text(name)
+    content = read_bytes(str(path), _MAX_SECRET_BYTES)
+    return content.decode(errors="replace").strip()

@@ -49,13 +49,13 @@ class SlackChannel(_Hook):
         return [tuple(names)] if names else []
 
     def send(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002 - Slack adds the timestamp
-        text = f"{message.subject}\nFor {names_text(message.to)}: {message.notification.paragraphs[0]}"
-        marked = [f"<{_escape(message.link)}>"] if message.link else []
-        marked += [f"`{_escape(message.command)}`"] if message.command else []
-        texts = [
-            {"type": "plain_text", "text": _escape(text), "emoji": False},
-            *({"type": "mrkdwn", "text": markup, "verbatim": True} for markup in marked),
-        ]
+        summary = f"{message.subject}\nFor {names_text(message.to)}: {message.notification.paragraphs[0]}"
+        texts = [{"type": "plain_text", "text": _escape(summary), "emoji": False}]
+        if message.link:
+            texts.append({"type": "mrkdwn", "text": f"<{_escape(message.link)}>", "verbatim": True})
+        if message.command:
+            texts.append({"type": "mrkdwn", "text": f"`{_escape(message.command)}`", "verbatim": True})
+
         blocks = [{"type": "section", "text": text} for text in texts]
         card = {"text": _escape(message.subject), "mrkdwn": False, "unfurl_links": False, "blocks": blocks}
         _post(self.client, self.address, json.dumps(card).encode(), {"Content-Type": "application/json"})
@@ -73,7 +73,8 @@ class WebhookChannel(_Hook):
         body = _write_event(message)
         timestamp = str(int(at.timestamp()))
         signed = f"{message.id}.{timestamp}.".encode() + body
-        macs = (hmac.digest(secret, signed, "sha256") for secret in self.secrets)
+        macs = [hmac.digest(secret, signed, "sha256") for secret in self.secrets]
+
         headers = {
             "Content-Type": "application/cloudevents+json; charset=utf-8",
             "webhook-id": message.id,
@@ -90,9 +91,14 @@ def find_secrets(text: str) -> tuple[bytes, ...] | None:
         keys = tuple(b64decode(line.removeprefix(_SECRET_PREFIX), validate=True) for line in lines)
     except ValueError:
         return None
-    are_named = all(line.startswith(_SECRET_PREFIX) for line in lines)
-    are_long = all(len(key) in _SECRET_BYTES for key in keys)
-    return keys if are_named and are_long and 1 <= len(keys) <= MAX_SECRETS else None
+
+    if not all(line.startswith(_SECRET_PREFIX) for line in lines):
+        return None
+    if not all(len(key) in _SECRET_BYTES for key in keys):
+        return None
+    if not 1 <= len(keys) <= MAX_SECRETS:
+        return None
+    return keys
 
 
 def _write_event(message: Message) -> bytes:
@@ -105,6 +111,7 @@ def _write_event(message: Message) -> bytes:
         "command": message.command,
         "link": message.link,
     }
+
     event = {
         "specversion": "1.0",
         "id": message.id,
@@ -126,8 +133,10 @@ def _escape(text: str) -> str:
 def _post(client: HttpClient, url: HttpUrl, body: bytes, headers: Mapping[str, str]) -> None:
     """Send a POST request and check its status. The response body is ignored, and so are redirects."""
     try:
-        status = client.call("POST", url, {"User-Agent": "quorumseal", **headers}, body).status
+        response = client.call("POST", url, {"User-Agent": "quorumseal", **headers}, body)
     except HttpRequestError as error:
         raise SendError(f"{url.host} did not respond ({error})", is_down=True) from None
-    if status // 100 != 2:
+
+    status = response.status
+    if not 200 <= status < 300:
         raise SendError(f"{url.host} returned HTTP status {status}", is_down=status == _TOO_MANY_REQUESTS)
