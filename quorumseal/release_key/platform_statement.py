@@ -38,7 +38,8 @@ class DerivationStatement(Predicate, kw_only=True):
 def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKey) -> bytes:
     """Return a signed derivation statement that links the ``shipped`` files to the release request."""
     statement = DerivationStatement(request=request.digest, approved=files_in(request.artifacts))
-    return canonical_json(sign_payload(write_payload(statement, shipped), key).to_json())
+    envelope = sign_payload(write_payload(statement, shipped), key)
+    return canonical_json(envelope.to_json())
 
 
 def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[PublicKey, tuple[Subject, ...]]:
@@ -46,20 +47,23 @@ def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[Publi
 
     The statement must be signed by a release key that the newest known policy lists for the product.
     """
-    keys = [key.key for key in newest.release_keys if request.product in key.products]
     envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
     check_canonical(envelope.to_json(), data)
-    key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)
+
+    key = _find_signing_key(envelope, request.product, newest)
     if key is None or len(envelope.signatures) != 1:  # Anyone could append a signature with any content.
         reason = f"no release key for {request.product} has signed the statement about platform-signed files"
         next_step = (
             "The key may have changed since the release. Specify the newest status.json with --status."
         )
         raise UserFacingError("platform_signed.invalid", reason, next_step, cause="signature")
+
     subjects = FieldReader(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
     shipped = tuple(map(Subject.read, subjects))
     statement = read_payload_about(envelope.payload, {DerivationStatement: shipped})
-    is_same_release = (statement.request, statement.approved) == (request.digest, files_in(request.artifacts))
+
+    approved_files = files_in(request.artifacts)
+    is_same_release = statement.request == request.digest and statement.approved == approved_files
     # Without this check, the key alone could omit a file and pass off the rest as the complete release.
     shipped_names = {subject.name for subject in files_in(shipped)}
     is_complete = {subject.name for subject in statement.approved} <= shipped_names
@@ -69,3 +73,14 @@ def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[Publi
             "platform_signed.invalid", reason, "Download all files of the release again.", cause="files"
         )
     return key, shipped
+
+
+def _find_signing_key(envelope: Envelope, product: str, policy: Policy) -> PublicKey | None:
+    """Return the product's release key that signed the envelope, if there is one."""
+    for listed in policy.release_keys:
+        if product not in listed.products:
+            continue
+        key = load_key(listed.key)
+        if key and envelope.is_signed_by(key):
+            return key
+    return None

@@ -39,9 +39,15 @@ def find_unconfirmed_keys(state: LogState, receipts: Iterable[Envelope]) -> list
     """
     payload = write_payload(PolicyReceipt(policy=state.policy.digest))
     current = [receipt for receipt in receipts if receipt.payload == payload]
-    shared = {key.key for key in threshold_keys_of(state.policy).values()}
-    keys = (listed.key for listed in state.policy.release_keys if listed.key.id not in shared)
-    return [key for key in keys if not any(map(key.has_signed, current))]
+    threshold_key_ids = {key.key for key in threshold_keys_of(state.policy).values()}
+
+    unconfirmed = []
+    for listed in state.policy.release_keys:
+        if listed.key.id in threshold_key_ids:
+            continue
+        if not any(listed.key.has_signed(receipt) for receipt in current):
+            unconfirmed.append(listed.key)
+    return unconfirmed
 
 
 def fetch_unconfirmed_keys(transport: Transport, state: LogState) -> list[Key]:
@@ -50,7 +56,10 @@ def fetch_unconfirmed_keys(transport: Transport, state: LogState) -> list[Key]:
     This function runs in an agent.
     """
     unconfirmed = find_unconfirmed_keys(state, ())
+    if not unconfirmed:
+        return []
+
     with suppress(QuorumsealError):  # If the response is missing or unreadable, the keys stay unconfirmed.
-        if unconfirmed:
-            return find_unconfirmed_keys(state, transport.get_release_key_status().receipts)
+        status = transport.get_release_key_status()
+        return find_unconfirmed_keys(state, status.receipts)
     return unconfirmed

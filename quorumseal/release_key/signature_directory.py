@@ -39,13 +39,16 @@ def _replace_directory(directory: Path, files: Mapping[str, bytes]) -> None:
     """
     staging = directory.with_name(f".{os.urandom(16).hex()}.draft")
     staging.mkdir(mode=0o700, parents=True)
+
     try:
         new = staging / "new"
         new.mkdir()
         new.chmod(0o755)  # Published files must be world-readable despite a restrictive umask.
         for name, data in files.items():
             # The name may come from a database that was tampered with, so check it to prevent path traversal.
-            _write_world_readable(new / check_artifact_name(name), data)
+            path = new / check_artifact_name(name)
+            _write_world_readable(path, data)
+
         with suppress(FileNotFoundError):
             directory.rename(staging / "old")
         if files:

@@ -58,9 +58,15 @@ def certificate_message(organization: str, key: PublicKey) -> bytes:
 
 
 def _record_messages(key: PublicKey, use: Callable[[PrivateKey], object]) -> tuple[bytes, ...]:
-    messages: dict[bytes, bytes] = {}
-    use(_DelegatingKey(key, lambda message: messages.setdefault(message, _PLACEHOLDER_SIGNATURE)))
-    return tuple(messages)
+    """Call ``use`` with a key that signs nothing, and return the distinct messages that it was given."""
+    messages: list[bytes] = []
+
+    def record(message: bytes) -> bytes:
+        messages.append(message)
+        return _PLACEHOLDER_SIGNATURE
+
+    use(_DelegatingKey(key, record))
+    return tuple(dict.fromkeys(messages))
 
 
 def files_of(
@@ -72,8 +78,12 @@ def files_of(
         BadSignatureError: The signature of a message is missing or was not made by ``key``.
     """
     signer = _replaying(key, signatures)
-    raw = SignResponse(signatures=tuple(map(signer.sign, messages_of(organization, request, policy, key))))
-    return {**dict(_write(organization, request, policy, signer)), RAW_SIGNATURES: write_file(raw)}
+    messages = messages_of(organization, request, policy, key)
+    verified_signatures = tuple(signer.sign(message) for message in messages)
+
+    files = dict(_write(organization, request, policy, signer))
+    files[RAW_SIGNATURES] = write_file(SignResponse(signatures=verified_signatures))
+    return files
 
 
 def open_release_key_file(
@@ -95,14 +105,18 @@ def open_release_key_file(
     key = find_release_key(newest, request.product)
     if key is None:
         return {}
+
     messages = messages_of(organization, request, policy, key)
-    signatures = dict(zip(messages, read_file(data, SignResponse).signatures, strict=False))
+    response = read_file(data, SignResponse)
+    signatures = dict(zip(messages, response.signatures, strict=False))
     return files_of(organization, request, policy, key, signatures)
 
 
 def open_public_files(organization: str, key: PublicKey, signature: bytes) -> dict[str, bytes]:
     """Verify the untrusted signature of ``certificate_message``, and return what ``public_files`` returns."""
-    return public_files(organization, _replaying(key, {certificate_message(organization, key): signature}))
+    message = certificate_message(organization, key)
+    signer = _replaying(key, {message: signature})
+    return public_files(organization, signer)
 
 
 def _replaying(key: PublicKey, signatures: Mapping[bytes, bytes]) -> PrivateKey:
@@ -137,12 +151,16 @@ def _write(
     it.
     """
     yield "vsa.intoto.jsonl", verification_summary(organization, request, key)
-    if images := sign_images(organization, request, policy, key):
+
+    images = sign_images(organization, request, policy, key)
+    if images:
         yield IMAGE_SIGNATURES, canonical_json({"images": images})
+
     if files := files_in(request.artifacts):
         # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
         check_names([subject.name for subject in files])
         sums = "".join(f"{subject.digest.sha256.hex()}  {subject.name}\n" for subject in files).encode()
+
         yield "SHA256SUMS", sums
         yield "SHA256SUMS.sig", key.sign(sums)
         yield "SHA256SUMS.ssh.sig", ssh_signature(sums, key)
@@ -159,17 +177,16 @@ LEVEL: Final = "QUORUM_APPROVED"
 
 def sign_images(organization: str, request: Request, policy: Policy, key: PrivateKey) -> list[JsonValue]:
     """Return the attestation and the signatures to attach to each of the release's images in its registry."""
-    return [
-        {
-            "uri": image.uri,
-            "digest": image.digest,
-            "bundle": _attest(RELEASED_IMAGE, organization, request, image.subjects, key).decode(),
-            "signatures": [
-                _simple_signature(image.address, digest_text(subject), key) for subject in image.subjects
-            ],
-        }
-        for image in published_images(request, policy)
-    ]
+    signed_images: list[JsonValue] = []
+    for image in published_images(request, policy):
+        bundle = _attest(RELEASED_IMAGE, organization, request, image.subjects, key)
+        signatures = [
+            _simple_signature(image.address, digest_text(subject), key) for subject in image.subjects
+        ]
+        signed_images.append(
+            {"uri": image.uri, "digest": image.digest, "bundle": bundle.decode(), "signatures": signatures}
+        )
+    return signed_images
 
 
 def verification_summary(organization: str, request: Request, key: PrivateKey) -> bytes:
@@ -182,9 +199,11 @@ def verification_summary(organization: str, request: Request, key: PrivateKey) -
         "verifiedLevels": [LEVEL],
     }
     envelope = _sign(VERIFICATION_SUMMARY, request.artifacts, predicate, key)
+
     # Like Sigstore, slsa-verifier ignores a signature unless its keyid is the key's OpenSSH fingerprint.
     renamed = Signature(keyid=key.public.fingerprint, sig=envelope.signatures[0].sig)
-    return canonical_json(replace(envelope, signatures=(renamed,)).to_json()) + b"\n"
+    envelope = replace(envelope, signatures=(renamed,))
+    return canonical_json(envelope.to_json()) + b"\n"
 
 
 def _attest(
@@ -196,7 +215,8 @@ def _attest(
         "version": request.version,
         "request": request.digest,
     }
-    return sigstore_bundle(_sign(predicate_type, subjects, predicate, key), key.public)
+    envelope = _sign(predicate_type, subjects, predicate, key)
+    return sigstore_bundle(envelope, key.public)
 
 
 def _sign(
@@ -218,4 +238,6 @@ def _simple_signature(address: str, digest: str, key: PrivateKey) -> JsonValue:
         "type": "cosign container image signature",
     }
     payload = canonical_json({"critical": critical, "optional": None})
-    return {"digest": digest, "payload": payload.decode(), "signature": encode_base64(key.sign(payload))}
+
+    signature = key.sign(payload)
+    return {"digest": digest, "payload": payload.decode(), "signature": encode_base64(signature)}

@@ -25,8 +25,13 @@ OUTDATED: Final = "release_key.outdated"
 
 def find_release_key(policy: Policy, product: str) -> PublicKey | None:
     """Return the product's release key, or None if the policy has no usable release key for the product."""
-    keys = (load_key(key.key) for key in policy.release_keys if product in key.products)
-    return next((key for key in keys if key is not None and key.is_plain), None)
+    for listed in policy.release_keys:
+        if product not in listed.products:
+            continue
+        key = load_key(listed.key)
+        if key is not None and key.is_plain:
+            return key
+    return None
 
 
 def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy, *, for_demo: bool = False) -> None:
@@ -42,9 +47,11 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy, *, for_de
     """
     request = ceremony.request
     release = f"{request.product} {request.version}"
-    products = {
-        name for listed in newest.release_keys if listed.key == Key.of(key) for name in listed.products
-    }
+
+    products: set[str] = set()
+    for listed in newest.release_keys:
+        if listed.key == Key.of(key):
+            products.update(listed.products)
     if products != {request.product}:
         shown = read_fingerprint(key.fingerprint)
         reason = f"The policy does not assign the key {shown} to {request.product} alone"
@@ -52,10 +59,12 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy, *, for_de
         raise UserFacingError(
             "release_key.not_allowed", reason, next_step, cause="product", command="quorumseal policy show"
         )
+
     if request.action is not Action.RELEASE:
         reason = f"{release} is not fully approved, and a release key's signature never expires"
         next_step = "Request the regular approvals for the release first."
         raise UserFacingError("release_key.not_allowed", reason, next_step, cause="provisional")
+
     try:
         for notes in (settings_of(newest), settings_of(ceremony.policy), request_notes(request)):
             require_readable(notes)
@@ -63,9 +72,11 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy, *, for_de
         reason = f"This version of Quorumseal cannot fully read the policy or the request for {release}"
         next_step = "Upgrade Quorumseal on the coordinator and on the computers that hold the release key."
         raise UserFacingError(error.code, reason, next_step) from None
-    if {is_demo(newest), is_demo(ceremony.policy)} != {for_demo}:
+
+    if is_demo(newest) != for_demo or is_demo(ceremony.policy) != for_demo:
         reason = "A demo's key signs only demo releases, and a real release key signs none"
         raise UserFacingError("release_key.not_allowed", reason, "Create a real organization.", cause="demo")
+
     if not count(ceremony, newest).is_approved:
         reason = f"The approvers of {release} do not form a quorum under the active policy"
         next_step = "Request the same version with the same files again, and have it approved."

@@ -82,8 +82,10 @@ def read_commands(settings_file: Path) -> dict[str, Sequence[str]]:
 def read_command(settings_file: Path, product: str) -> Sequence[str]:
     """Return the signing command for a product, or the default command if the product has none."""
     commands = read_commands(settings_file)
-    if command := commands.get(product) or commands.get("command"):
+    command = commands.get(product) or commands.get("command")
+    if command:
         return command
+
     reason = f"The policy has a release key, but coordinator.toml has no command under [{TABLE}]"
     next_step = 'Add the settings that "quorumseal release-key create" printed to coordinator.toml.'
     raise UserFacingError("usage.settings", reason, next_step)
@@ -101,16 +103,20 @@ def send_policy(command: Sequence[str], update: PolicyUpdate) -> Envelope:
 
 def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) -> _Reply:
     try:
-        code, stdout, stderr = _run(command, write_file(message))
+        exit_code, stdout, stderr = _run(command, write_file(message))
     except OSError as error:
         raise _failure(f"could not be started: {error.strerror}") from None
     except TimeoutExpired:
         raise _failure(f"did not finish within {MAX_SECONDS:.0f} seconds") from None
-    if code:
+
+    if exit_code != 0:
         words = stderr[: 4 * _MAX_ERROR_CHARS].decode(errors="replace").split()
         error_text = " ".join(words).removeprefix("✗ ")
+        if not error_text:
+            raise _failure(f"failed with exit code {exit_code}")
         detail = visible(error_text, limit=_MAX_ERROR_CHARS)
-        raise _failure(f"reported: {detail}" if error_text else f"failed with exit code {code}")
+        raise _failure(f"reported: {detail}")
+
     try:
         return read_file(stdout.strip(), reply)
     except QuorumsealError:
@@ -138,6 +144,7 @@ def _run(command: Sequence[str], request: bytes) -> tuple[int, bytes, bytes]:
     with TemporaryFile() as input_file:
         input_file.write(request)
         input_file.seek(0)
+
         with Popen(command, stdin=input_file, stdout=PIPE, stderr=PIPE, start_new_session=True) as process:  # noqa: S603 - The operator configures this command.
             try:
                 return _read_output(process, until=time.monotonic() + MAX_SECONDS)
@@ -152,15 +159,21 @@ def _read_output(process: Popen[bytes], *, until: float) -> tuple[int, bytes, by
     stdout = bytearray()
     stderr = bytearray()
     with selectors.DefaultSelector() as pipes:
-        for pipe, buffer in (process.stdout, stdout), (process.stderr, stderr):
-            pipes.register(pipe or -1, selectors.EVENT_READ, buffer)
+        pipes.register(process.stdout or -1, selectors.EVENT_READ, stdout)
+        pipes.register(process.stderr or -1, selectors.EVENT_READ, stderr)
+
         while pipes.get_map():
             if time.monotonic() > until:
                 raise TimeoutExpired(process.args, MAX_SECONDS)
             for ready, _ in pipes.select(until - time.monotonic()):
-                ready.data.extend(chunk := os.read(ready.fd, 1 << 16))
-                if len(ready.data) > MAX_DOCUMENT_BYTES:
+                buffer = ready.data
+                chunk = os.read(ready.fd, 1 << 16)
+                buffer.extend(chunk)
+                if len(buffer) > MAX_DOCUMENT_BYTES:
                     raise invalid_response_error()
                 if not chunk:
                     pipes.unregister(ready.fileobj)
-    return process.wait(max(until - time.monotonic(), 0)), bytes(stdout), bytes(stderr)
+
+    seconds_left = max(until - time.monotonic(), 0)
+    exit_code = process.wait(seconds_left)
+    return exit_code, bytes(stdout), bytes(stderr)
