@@ -27,7 +27,7 @@ VALUES: Final[dict[str, set[str]]] = {
     "Request.action": set(Action),
     "Request.end_reason": set(EndReason),
     "KeyKind.type": set(key_kinds._DESCRIPTIONS),
-    "Finding.severity": set(Severity) - {Severity.WAITING},  # A finding refuses that level.
+    "Finding.severity": set[str](Severity) - {Severity.WAITING},  # A finding refuses that level.
     "NextStep.action": set(PendingAction),
     "Delivery.state": set(DeliveryState),
     "Delivery.reason": set(DeliveryReason),
