@@ -66,7 +66,7 @@ class ResourceBudget:
         self._bytes -= count
         if self._bytes < 0:
             raise UnreadableArtifactError(f"the unpacked size exceeds {self._max_bytes / 1e9:.1f} GB")
-        if time.process_time() > self._until:
+        if time.process_time() >= self._until:
             raise UnreadableArtifactError("reading the file took too long")
 
     def spend_chunks(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
