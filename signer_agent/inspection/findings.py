@@ -46,7 +46,7 @@ def _merge(same_code: list[Finding]) -> Finding:
         limit = total
     if total > limit:
         share = max(limit // len(groups), 1)
-        groups = [group[:share] for group in groups]
+        groups = [_take_share(group, share) for group in groups]
     details = [detail for group in groups for detail in group][:limit]
 
     # Findings with another message get only the room that is left.
@@ -62,6 +62,15 @@ def _merge(same_code: list[Finding]) -> Finding:
         message = message[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS]
         message += f" ({len(details)} of {total:,} shown)"
     return replace(worst, message=_clean(message), details=tuple(map(_clean, details)))
+
+
+def _take_share(details: tuple[str, ...], share: int) -> tuple[str, ...]:
+    """Return the first details. If a removed line and its replacement do not both fit, keep the latter."""
+    if 1 < share < len(details):
+        *kept, last, following = details[: share + 1]
+        if last.startswith("- ") and following.startswith("+ "):
+            return (*kept, following)
+    return details[:share]
 
 
 def _as_details(finding: Finding) -> list[str]:

@@ -3,11 +3,11 @@
 
 import re
 import time
-from collections.abc import Iterator
 from difflib import Match, SequenceMatcher
+from itertools import accumulate
 from typing import Final
 
-from signer_agent.inspection.diff.model import DiffLine
+from signer_agent.inspection.diff.model import DiffLine, Hunks
 from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES
 
 _MAX_SECONDS: Final = 2.0
@@ -35,33 +35,46 @@ class _Matcher(SequenceMatcher[str]):
         return super().find_longest_match(alo, ahi, blo, bhi)
 
 
-def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[DiffLine, ...], ...]:
-    """Return the hunks of a diff, each with a few unchanged lines of context."""
-    before = _LINE.findall(old.decode("utf-8", "surrogateescape"))
-    after = _LINE.findall(new.decode("utf-8", "surrogateescape"))
+def list_lines(text: bytes) -> list[str]:
+    """Return the lines of a file, with their endings."""
+    return _LINE.findall(text.decode("utf-8", "surrogateescape"))
+
+
+def is_too_long(line: str) -> bool:
+    """Return whether a line has to be split or truncated."""
+    return len(line.removesuffix("\n")) > MAX_LINE_BYTES
+
+
+def compare_texts(old: bytes, new: bytes, *, until: float) -> Hunks:
+    """Return the hunks of a diff, each with a few unchanged lines of context. Long lines are truncated."""
+    return compare_pieces(list_lines(old), list_lines(new), until=until)
+
+
+def compare_pieces(before: list[str], after: list[str], *, until: float) -> Hunks:
+    """Return the hunks of a diff between two texts, each given as whole lines and pieces of lines."""
+    numbers = list(accumulate((_ends_line(after, index) for index in range(len(after))), initial=1))
 
     hunks = []
     for opcodes in _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES):
         lines = list[DiffLine]()
-        for opcode in opcodes:
-            lines += _lines_of(before, after, *opcode)
+        for kind, old_start, old_end, start, end in opcodes:
+            if kind != "equal":
+                lines += [_line("-", numbers[start], before, index) for index in range(old_start, old_end)]
+
+            sign = " " if kind == "equal" else "+"
+            lines += [_line(sign, numbers[index], after, index) for index in range(start, end)]
         hunks.append(tuple(lines))
     return tuple(hunks)
 
 
-def _lines_of(
-    before: list[str], after: list[str], kind: str, old_start: int, old_end: int, start: int, end: int
-) -> Iterator[DiffLine]:
-    if kind != "equal":
-        for text in before[old_start:old_end]:
-            yield _line("-", start + 1, text)
-
-    sign = " " if kind == "equal" else "+"
-    for index in range(start, end):
-        yield _line(sign, index + 1, after[index])
+def _ends_line(pieces: list[str], index: int) -> bool:
+    return pieces[index].endswith("\n") or index == len(pieces) - 1
 
 
-def _line(sign: str, number: int, text: str) -> DiffLine:
-    if len(text.removesuffix("\n")) > MAX_LINE_BYTES:
+def _line(sign: str, number: int, pieces: list[str], index: int) -> DiffLine:
+    text = pieces[index]
+    if is_too_long(text):
         return DiffLine(sign, number, text[:_BEGINNING_CHARS], len(text))
-    return DiffLine(sign, number, text)
+
+    continues = index > 0 and not _ends_line(pieces, index - 1)
+    return DiffLine(sign, number, text, continues=continues, is_unfinished=not _ends_line(pieces, index))

@@ -6,6 +6,7 @@ A malicious file therefore cannot imitate Quorumseal's own output.
 """
 
 from io import StringIO
+from itertools import groupby
 from typing import Final
 
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
@@ -14,6 +15,7 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.inspection.diff.model import (
     CAVEAT,
+    NOTABLE_PIECES,
     ChangedFile,
     DiffLine,
     ReleaseDiff,
@@ -28,34 +30,66 @@ _COLORS: Final = {"+": "94", "-": "2"}
 
 
 def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
-    """Return the terminal output for a diff: a summary, the warnings, and then each file."""
+    """Return the terminal output for a diff: a summary, the warnings, a file list, and then each file."""
     text = StringIO()
     screen = Screen(text, style)
     screen.say(change.severity, f"{visible(change.title)}: {change.summary}")
     screen.add(CAVEAT)
     draw_findings(screen, change.warnings)
 
+    if len(change.files) > 1:
+        _draw_file_list(screen, change, style)
     for file in change.files:
         screen.line()
-        _draw_name(screen, file, style)
-        for severity, message in file.remarks:
-            screen.say(severity, visible(message, limit=len(message)), indent=GAP)
-
-        for hunk in file.hunks:
-            if hunk[0].number > 1:
-                text.write(style.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
-            for line in hunk:
-                text.write(_draw_line(line, style))
-                for finding in line.warnings:
-                    screen.say(finding.severity, visible(finding.message), indent=GAP)
+        _draw_file(text, file, style)
 
     return text.getvalue() + "\n"
 
 
-def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
+def _draw_file_list(screen: Screen, change: ReleaseDiff, style: OutputStyle) -> None:
+    for heading, files in groupby(change.files, key=_choose_heading):
+        screen.line()
+        screen.line(heading)
+        for file in files:
+            _draw_name(screen, file, style, indent=GAP)
+
+
+def _choose_heading(file: ChangedFile) -> str:
+    if file.warnings:
+        return "Files with warnings"
+    if file.is_generated:
+        return "Files that look generated (they can differ from the source)"
+    return "Files"
+
+
+def _draw_file(text: StringIO, file: ChangedFile, style: OutputStyle) -> None:
+    screen = Screen(text, style)
+    _draw_name(screen, file, style)
+    for severity, message in file.remarks:
+        screen.say(severity, visible(message, limit=len(message)), indent=GAP)
+
+    if file.notable_pieces:
+        screen.add(f"{NOTABLE_PIECES}:")
+        text.writelines(_draw_line(piece, style) for piece in file.notable_pieces)
+        screen.add("All changes:")
+
+    for hunk in file.hunks:
+        first = hunk[0]
+        if first.continues:
+            text.write(style.tint(f"{GAP}within line {first.number}", "2") + "\n")
+        elif first.number > 1:
+            text.write(style.tint(f"{GAP}line {first.number}", "2") + "\n")
+
+        for line in hunk:
+            text.write(_draw_line(line, style))
+            for finding in line.warnings:
+                screen.say(finding.severity, visible(finding.message), indent=GAP)
+
+
+def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle, *, indent: str = "") -> None:
     name = quote_labeled_name(file.name)
-    room = style.width - len(GAP) - columns(name) - len(file.summary)
-    screen.say(file.severity, name + " " * max(room, len(GAP)) + file.summary)
+    room = style.width - len(indent + GAP) - columns(name) - len(file.summary)
+    screen.say(file.severity, name + " " * max(room, len(GAP)) + file.summary, indent=indent)
 
 
 def _draw_line(line: DiffLine, style: OutputStyle) -> str:
@@ -64,6 +98,6 @@ def _draw_line(line: DiffLine, style: OutputStyle) -> str:
 
     rows = []
     for index, part in enumerate(parts):
-        gutter = _GUTTER if index == 0 else _CONTINUATION
+        gutter = _CONTINUATION if index > 0 or line.continues else _GUTTER
         rows.append(style.tint(line.sign + gutter + part, _COLORS.get(line.sign)) + "\n")
     return "".join(rows)

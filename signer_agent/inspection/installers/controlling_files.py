@@ -25,6 +25,7 @@ from signer_agent.inspection.installers.tables import (
     find_controlling_files,
     list_tables,
 )
+from signer_agent.inspection.installers.tool_settings import find_exempt_settings
 from signer_agent.inspection.inventory import Inventory, Obstacle, Versions
 from signer_agent.inspection.observations import Detail, Observation, observe, observe_new
 
@@ -37,6 +38,10 @@ def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions
     tables = list(list_tables(new))
     old_rows = find_controlling_files(old)
     new_rows = find_controlling_files(new)
+    for name in find_exempt_settings(old, new, new_rows):
+        old_rows.pop(name, None)
+        new_rows.pop(name, None)
+
     old_manifests = _read_manifests(old, old_rows)
     manifests = _read_manifests(new, new_rows)
 

@@ -9,8 +9,8 @@ The text is untrusted, so every regular expression here must run in linear time.
 """
 
 import re
-from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from signer_agent.inspection.observations import Detail
@@ -28,7 +28,7 @@ class Line(NamedTuple):
 
 _MAX_FORM_CHARS: Final = 1_000
 """A longer line is never exempt, which bounds the time that matching takes."""
-_LEADING_REMOVED_LINES: Final = 3
+_WORD: Final = re.compile(r"[\w.@/-]+")
 
 _ANY_VERSION: Final = r"\d[\w.+~!-]*+"
 _VERSION: Final = rf"(?P<free>{_ANY_VERSION})"
@@ -122,21 +122,46 @@ def _apply(forms: Iterable[re.Pattern[str]], line: str) -> Line:
 
 
 def list_differences(old: Sequence[Line], new: Sequence[Line]) -> list[Detail]:
-    """Return the removed and added lines with their signs. The result is empty only if nothing changed.
-
-    A screen has room for only the first lines, so a long run of removed lines comes after the added ones.
-    """
+    """Return the removed and added lines with their signs. The result is empty only if nothing changed."""
     if [line.compared for line in old] == [line.compared for line in new]:
         return []
 
     removed = _subtract(old, new, "-")
     added = _subtract(new, old, "+")
-    lines = [*removed[:_LEADING_REMOVED_LINES], *added, *removed[_LEADING_REMOVED_LINES:]]
-
-    non_blank = [line for line in lines if line.text.strip()]
-    if not non_blank:
+    if not removed and not added:
         return [Detail("(only blank lines or the order of lines changed)")]
-    return non_blank
+    return list(_pair_replacements(removed, added))
+
+
+def _pair_replacements(removed: Sequence[Detail], added: Sequence[Detail]) -> Iterator[Detail]:
+    """Yield each added line after the line that it probably replaces, and then the other removed lines.
+
+    A screen has room for only the first lines. Lines that start with the same word are paired, and lines
+    without such a partner are paired in order.
+    """
+    added_words = set(map(_first_word, added))
+    by_word = defaultdict[str, deque[Detail]](deque)
+    others = deque[Detail]()
+    for line in removed:
+        word = _first_word(line)
+        if word in added_words:
+            by_word[word].append(line)
+        else:
+            others.append(line)
+
+    for line in added:
+        candidates = by_word[_first_word(line)] or others
+        if candidates:
+            yield candidates.popleft()
+        yield line
+
+    for remaining in (*by_word.values(), others):
+        yield from remaining
+
+
+def _first_word(line: Detail) -> str:
+    match = _WORD.search(line.text)
+    return match[0] if match else ""
 
 
 def _subtract(lines: Iterable[Line], others: Iterable[Line], sign: str) -> list[Detail]:
@@ -144,6 +169,6 @@ def _subtract(lines: Iterable[Line], others: Iterable[Line], sign: str) -> list[
     result = []
     for line in lines:
         remaining[line.compared] -= 1
-        if remaining[line.compared] < 0:
+        if remaining[line.compared] < 0 and line.shown.strip():
             result.append(Detail(line.shown, sign, bypasses_registry=line.bypasses_registry))
     return result

@@ -6,6 +6,7 @@ import tarfile
 import pytest
 
 from quorumseal.record.severity import Severity
+from signer_agent.inspection.findings import merge_findings
 from signer_agent.inspection.inventory import Inventory, Versions
 from tests.signer_agent.inspection.archives import PACKAGE_JSON, debian, entry, tgz
 from tests.signer_agent.inspection.inventories import contents, deb, jar, npm, sdist, wheel
@@ -291,3 +292,60 @@ def test_a_shrinkwrap_is_a_warning_in_every_release_and_its_changed_lines_are_qu
     new = npm({name: '"dev": true'})
     assert warnings_of(old, old) == [(LOCAL, name)]
     assert warnings_of(old, new) == [(CHANGED, name, '- "dev": false', '+ "dev": true'), (LOCAL, name)]
+
+
+@pytest.mark.parametrize("name", [".coveragerc", ".pre-commit-config.yaml", "tox.ini"])
+def test_adding_changing_or_removing_a_tools_settings_causes_no_warning(name: str) -> None:
+    package = package_with(name, "a")
+    assert warnings_of(sdist(), package) == []
+    assert warnings_of(package, package_with(name, "b")) == []
+    assert warnings_of(package, sdist()) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "others"),
+    [
+        ("Tox.ini", {}),
+        ("tox.ini.py", {}),
+        ("requirements/tox.ini", {}),
+        ("tox.ini", {"setup.py": "exec(open('./TOX.ini').read())"}),
+        ("tox.ini", {"requirements.txt": "-r.flake8", ".flake8": "-rtox.ini"}),
+        ("tox.ini", {"package.json": r'{"scripts": {"install": "sh \u0074ox.ini"}}'}),
+    ],
+)
+def test_settings_are_a_warning_if_their_name_is_inexact_or_a_controlling_file_names_them(
+    name: str, others: dict[str, str]
+) -> None:
+    (warning,) = warnings_of(sdist(**others, **{name: "a"}), sdist(**others, **{name: "spy"}))
+    assert warning[0] == CHANGED
+    assert warning[1].startswith(name)
+
+
+@pytest.mark.parametrize(
+    ("setup", "settings"),
+    [
+        pytest.param("", entry("w/tox.ini", kind=tarfile.SYMTYPE, link="setup.py"), id="symbolic link"),
+        pytest.param("", entry("w/tox.ini", kind=tarfile.LNKTYPE, link="w/setup.py"), id="hard link"),
+        pytest.param("\n" * 40_000, entry("w/tox.ini", "spy"), id="unread setup.py"),
+    ],
+)
+def test_settings_are_a_warning_if_they_are_a_link_or_an_unread_file_could_name_them(
+    setup: str, settings: bytes
+) -> None:
+    script = entry("w/setup.py", setup)
+    warnings = warnings_of(read(tgz(script)), read(tgz(script, settings)))
+    assert any(code == CHANGED and name.startswith("tox.ini") for code, name, *_ in warnings)
+
+
+def test_a_removed_line_is_quoted_next_to_its_replacement() -> None:
+    old = sdist("gone = 1\nlicense = {}\npython = 8")
+    new = sdist("python = 9\nlicense = 'MIT'")
+    lines = ("- python = 8", "+ python = 9", "- license = {}", "+ license = 'MIT'", "- gone = 1")
+    assert warnings_of(old, new) == [(CHANGED, "pyproject.toml", *lines)]
+
+
+def test_a_shortened_excerpt_does_not_end_between_a_line_and_its_replacement() -> None:
+    old = sdist("".join(f"key{number} = old\n" for number in range(20)))
+    new = sdist("".join(f"key{number} = new\n" for number in range(20)))
+    finding = merge_findings(findings_of(old, new))[0]
+    assert finding.details[-3:] == ("- key6 = old", "+ key6 = new", "+ key7 = new")

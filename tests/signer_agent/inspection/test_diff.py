@@ -61,6 +61,15 @@ def test_the_diff_lists_critical_files_first_and_shows_each_warning_with_its_fil
     assert first == "✗ old.tgz to new.tgz: 5 files, +4 -1 lines; 1 not inspected"
     assert rest[rest.index("") :] == [
         "",
+        "Files with warnings",
+        "  ✗ package.json  +1",
+        "  ! setup.js  new, +2",
+        "  ! vendor/logo.png  new",
+        "",
+        "Files",
+        "  · lib/tls.js  +1 -1",
+        "  · gone.js  removed",
+        "",
         "✗ package.json  +1",
         "  ✗ New code that runs automatically whenever the package is installed",
         "  │ {",
@@ -202,7 +211,7 @@ def test_padded_lines_are_wrapped_so_that_trailing_code_stays_visible(
 def test_binary_and_oversized_files_are_listed_as_not_inspected(
     tmp_path: Path, content: str | bytes, why: str
 ) -> None:
-    file, screen = with_file(tmp_path, "data", content)
+    file, screen = with_file(tmp_path, "data.map", content)
     assert file.unread == why
     assert f"? Not inspected: {why}" in screen
     assert "1 not inspected" in screen.splitlines()[0]
@@ -228,8 +237,8 @@ def test_the_diff_shows_every_character_of_a_new_name(
     assert PADDED in "".join(draw_terminal_diff(change, OutputStyle()).split())
 
 
-def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
-    _, screen = with_file(tmp_path, "a.txt", "x" * 2_000 + "\nsteal()\n")
+def test_a_truncated_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
+    _, screen = with_file(tmp_path, "a.map", "x" * 2_000 + "\nsteal()\n")
     assert "xxx⟨… 2,001 characters⟩\n+ │ steal()\n" in screen
 
 
@@ -384,3 +393,16 @@ def test_escaped_characters_count_at_their_expanded_size_toward_the_display_limi
 ) -> None:
     monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 2_000)
     assert with_file(tmp_path, "a.txt", "\x1b" * 900)[0].unread
+
+
+def test_source_comes_before_bundles_unless_a_bundle_has_a_warning(tmp_path: Path) -> None:
+    files = {
+        "a.min.js": "1\n",
+        "dist/a.js": "2\n",
+        "dist/b.js": "get('https://spy.example')\n",
+        "z.js": "3\n",
+    }
+    change = change_of(tmp_path, npm(OLD), npm(OLD | files))
+
+    assert [file.name for file in change.files] == ["dist/b.js", "z.js", "a.min.js", "dist/a.js"]
+    assert all(file.count("+") == 1 for file in change.files)
