@@ -11,5 +11,6 @@ from the auditor's agent, a log export, or an audit pack. ``log_verification`` r
 entry and detects rule violations. ``queries`` then turns the verified log into tables.
 
 ``audit check`` and ``audit query`` print the results with ``screens``. ``audit export`` writes an audit
-pack (see ``pack``), which is a directory that can be verified offline.
+pack (see ``pack``), which is a directory that can be verified offline. ``audit check --html`` also writes a
+printable page (see ``report``).
 """

@@ -6,7 +6,9 @@ The command lists rule violations and exceptions, which are permitted departures
 
 import sys
 from argparse import ArgumentParser
+from contextlib import suppress
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Final
 
 from auditor.log_source import (
@@ -23,7 +25,7 @@ from auditor.log_verification.split_views import check_split_view_proofs
 from auditor.pack import find_pack_differences, read_manifest
 from auditor.queries.summary import exit_code_for_gaps, list_limits, summarize, summary_json
 from auditor.screens import CHANGED_PACK, draw_coverage, draw_limits, draw_pack_differences, draw_summary
-from quorumseal.errors import ExitCode
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
@@ -46,14 +48,41 @@ or modified files; 7 if nothing was found but the audit is incomplete."""
 class Options(SourceOptions, AgainstOption):
     """The options of ``quorumseal audit check``."""
 
+    html: str | None
+
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_source_options(parser, as_option=False)
     add_against_option(parser)
+    parser.add_argument("--html", metavar="FILE", help="also write a printable report to this file")
 
 
 def run(options: Options) -> int:
     source = LogSource.of(options)
+    if options.html is None:
+        return _audit(source, options)
+
+    _check_report_path(options.html, options)
+    try:
+        return _audit(source, options)
+    except QuorumsealError as error:
+        from auditor.report import write_failure
+
+        # Otherwise, an earlier report in this file could pass for the result of this audit.
+        with suppress(UserFacingError):  # A failure to write must not hide why the audit failed.
+            write_failure(options.html, error, at=datetime.now(UTC))
+        raise
+
+
+def _check_report_path(path: str, options: Options) -> None:
+    """Refuse to write the report over the evidence, or into a pack, which would then count as modified."""
+    for given in (options.copy, options.trust, *options.against):
+        if given and Path(path).resolve().is_relative_to(Path(given).resolve()):
+            reason = f"The report would change {shell_quote(given)}, which the audit reads"
+            raise UserFacingError("usage.file", reason, "Specify another path with --html.")
+
+
+def _audit(source: LogSource, options: Options) -> int:
     with open_audit(source, options) as audit:
         differences = None
         if source.copy and source.is_pack:
@@ -61,6 +90,12 @@ def run(options: Options) -> int:
         is_consistent = compare_with(audit, options.against)
 
         summary = summarize(audit)
+        if options.html is not None:
+            from auditor.report import write_report  # Loading Jinja would slow down other audits.
+
+            matches = options.against if is_consistent else []
+            write_report(options.html, audit, summary, differences, matches, at=datetime.now(UTC))
+
         if differences or summary.count:
             code = ExitCode.REFUSED
         else:
@@ -88,14 +123,21 @@ def run(options: Options) -> int:
         screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log.")
     draw_limits(screen, limits)
 
+    _draw_next_step(screen, audit, source, options)
+    return code
+
+
+def _draw_next_step(screen: Screen, audit: AuditContext, source: LogSource, options: Options) -> None:
     screen.line()
+    if options.html:
+        screen.command("To read or print the report, open:", shell_quote(options.html))
+
     if audit.split_views:
         against = "".join(f" --against {shell_quote(path)}" for path in options.against)
         command = source.command(f"audit export split-view-pack{against}")
         screen.command("To save the split-view proof:", command)
     else:
         screen.command("To list all releases:", source.command("audit query releases"))
-    return code
 
 
 def _check_pack(audit: AuditContext, directory: str) -> list[str]:

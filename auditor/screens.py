@@ -8,10 +8,9 @@ from typing import Final
 from auditor.log_source import LogSource
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
-from auditor.queries.summary import AuditSummary, find_gaps, verdict_of
+from auditor.queries.summary import AuditSummary, find_gaps, outcomes_text, verdict_of
 from quorumseal.audit.rows import AuditRow
 from quorumseal.record.severity import Severity
-from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, distance_text, time_text
@@ -23,7 +22,7 @@ CHANGED_PACK: Final = "This pack was modified, or another Quorumseal version wro
 def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, source: LogSource) -> None:
     """Print the overall result, the first rows of each query that found a problem, and routine changes."""
     screen.say(*verdict_of(summary, audit))
-    screen.add(f"{count_text(summary.releases, 'release')} {audit.period_text}")
+    screen.add(outcomes_text(summary, audit))
 
     for name, rows in summary.exceptions.items():
         if rows:

@@ -21,15 +21,15 @@ def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
 # fmt: off
 QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
     "releases": (
-        AuditQuery("Requested releases and their status", "release", "releases",
-              "release state action requester approvals key_kinds warnings waivers files reason ticket "
-              "git_commit deliveries"),
+        AuditQuery("Requested releases and their status", "requested version", "requested versions",
+              "release state action requester requested_at quorum approvals key_kinds warnings waivers files "
+              "reason ticket git_commit deliveries"),
         releases_report.list_releases,
     ),
     "approvals": (
         AuditQuery("Who approved or rejected each request", "decision", "decisions",
               "release action signer decision roles checks accepted_warnings passkey key key_kind hybrid "
-              "reason ticket git_commit renews"),
+              "reason ticket git_commit renews requested_at quorum"),
         releases_report.list_decisions,
     ),
     "self-approvals": (

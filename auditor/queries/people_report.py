@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The query for who had which roles, and when."""
 
-from collections.abc import Iterator, Set
+from collections.abc import Callable, Collection, Iterator, Set
 from datetime import datetime
-from typing import Final
+from typing import Final, TypeAlias, TypeVar
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.replay import signed_by
@@ -14,6 +14,10 @@ from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.statements.policy_settings import EVERYONE, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import day_text
+
+_Item = TypeVar("_Item")
+Span: TypeAlias = tuple[_Item, datetime, datetime | None]
+"""A part of a policy with its start and its end, which is None if that part still applies."""
 
 _HOLDER_LIMIT: Final = "The log does not record which releases this key share holder has signed."
 
@@ -30,10 +34,9 @@ class RoleAssignment(Frozen):
 def list_people(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each period during which a signer's roles stayed the same."""
     signed_policy_at = {name: logged.entry.at for logged in audit.policies() for name in signers_of(logged)}
-    spans = sorted(_list_spans(audit), key=lambda span: (span[0].name, span[1]))
     holders = _list_holders(audit)
 
-    for assignment, start, end in spans:
+    for assignment, start, end in list_assignments(audit):
         if not audit.period.overlaps(start, end):
             continue
 
@@ -44,18 +47,25 @@ def list_people(audit: AuditContext) -> Iterator[AuditRow]:
         yield _describe(assignment, start, end, max(signing_times, default=None), holders)
 
 
-def _list_spans(audit: AuditContext) -> Iterator[tuple[RoleAssignment, datetime, datetime | None]]:
-    """Yield each role assignment with its start and its end, which is None if it still applies."""
-    since: dict[RoleAssignment, datetime] = {}
-    for logged in audit.policies():
-        assignments = _assignments_of(logged)
-        for assignment, start in since.items():
-            if assignment not in assignments:
-                yield assignment, start, logged.entry.at
-        since = {assignment: since.get(assignment, logged.entry.at) for assignment in assignments}
+def list_assignments(audit: AuditContext) -> list[Span[RoleAssignment]]:
+    """Return every role assignment in the log, sorted by name and then by time."""
+    return sorted(list_spans(audit, _assignments_of), key=lambda span: (span[0].name, span[1]))
 
-    for assignment, start in since.items():
-        yield assignment, start, None
+
+def list_spans(
+    audit: AuditContext, items_of: Callable[[LoggedPolicy], Collection[_Item]]
+) -> Iterator[Span[_Item]]:
+    """Yield each item that a policy lists, once for each unbroken series of policies that list it."""
+    since: dict[_Item, datetime] = {}
+    for logged in audit.policies():
+        items = items_of(logged)
+        for item, start in since.items():
+            if item not in items:
+                yield item, start, logged.entry.at
+        since = {item: since.get(item, logged.entry.at) for item in items}
+
+    for item, start in since.items():
+        yield item, start, None
 
 
 def _list_holders(audit: AuditContext) -> set[str]:

@@ -4,9 +4,10 @@
 from collections.abc import Iterator
 from datetime import datetime
 from heapq import merge
+from typing import Final
 
 from auditor.log_verification.context import AuditContext
-from quorumseal.audit.exceptions_report import describe_ceremony, end_reason_cell
+from quorumseal.audit.exceptions_report import describe_ceremony, end_reason_cell, request_cells
 from quorumseal.audit.formatting import find_request, request_text, warnings_text
 from quorumseal.audit.rows import AuditRow, key_kinds_text, texts
 from quorumseal.audit.statement_index import AuditIndexKey
@@ -18,7 +19,7 @@ from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.finding_types import git_commits
 from quorumseal.record.key_kinds import KeyKind
-from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState, make_record
 from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import verb_of
@@ -35,12 +36,21 @@ from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
 
+_OUTCOMES: Final = {
+    ReleaseState.APPROVED: "approved",
+    ReleaseState.REJECTED: "rejected",
+    ReleaseState.EXPIRED: "expired",
+    ReleaseState.WAITING: "open",
+}
+_OTHER_OUTCOME: Final = "other"
+
 
 class DatedRelease(Frozen):
     """A release with its audit date: the time of its first approval, or else the time of its last request."""
 
     first_request: Request
     at: datetime
+    was_approved: bool
 
 
 def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
@@ -58,7 +68,22 @@ def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
             at = last_request.entry.at
 
         if audit.period.has(at):
-            yield DatedRelease(first_request=request, at=at)
+            yield DatedRelease(first_request=request, at=at, was_approved=bool(commits))
+
+
+def count_outcomes(audit: AuditContext) -> dict[str, int]:
+    """Count the period's requested versions by outcome. A later revocation does not undo an approval."""
+    counts = dict.fromkeys([*_OUTCOMES.values(), _OTHER_OUTCOME], 0)
+    for release in releases_in(audit):
+        if release.was_approved:
+            state = ReleaseState.APPROVED
+        else:
+            ceremonies = audit.ceremonies_of(release.first_request.product, release.first_request.version)
+            state = make_record(
+                ceremonies, audit.state, audit.store, attachments={}, at=audit.at
+            ).verdict.state
+        counts[_OUTCOMES.get(state, _OTHER_OUTCOME)] += 1
+    return counts
 
 
 def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
@@ -76,7 +101,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     main = record.request(record.main_request)
     severity, status = verdict_phrase(record, Viewer())
 
-    by_role = _approvers_by_role(main, audit)
+    by_role = approvers_by_role(main, audit)
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
     people = "; ".join([f"requested by {main.requester}", *approvals])
     key_kinds = key_kinds_text(main.key_kinds)
@@ -93,6 +118,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "state": str(record.verdict.state),
             "action": str(main.action),
             "requester": main.requester,
+            **request_cells(audit.ceremony(main.digest)),
             "approvals": approvals,
             "key_kinds": key_kinds,
             "warnings": record.verdict.critical_count + record.verdict.warning_count,
@@ -106,13 +132,15 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     )
 
 
-def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
+def approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
     """Return who approved a request for each role, as of the time of the approval.
 
     A release record lists only the approvals that are still valid. An auditor also needs to see approvals
     from keys that were revoked later.
     """
-    if request.end_reason is not EndReason.COMMITTED or not request.missing:
+    # The record has no roles at all if the requester's key was revoked.
+    is_complete = bool(request.roles) and not request.missing
+    if request.end_reason is not EndReason.COMMITTED or is_complete:
         return [(role.role, [approval.signer for approval in role.approvals]) for role in request.roles]
 
     ceremony_state = audit.store.ceremony(request.digest)
@@ -169,6 +197,8 @@ def _describe_veto(veto: LoggedVeto, audit: AuditContext) -> AuditRow:
             "ticket": None,
             "git_commit": (),
             "renews": None,
+            "requested_at": None,
+            "quorum": (),
         },
     )
 
@@ -219,6 +249,7 @@ def _list_request_decisions(audit: AuditContext) -> Iterator[AuditRow]:
                     "ticket": find_ticket(ceremony.request),
                     "git_commit": git_commits(attached.findings(statement)),
                     "renews": attached.renews(statement),
+                    **request_cells(ceremony),
                 },
             )
 

@@ -24,7 +24,7 @@ class AuditQuery(Frozen, kw_only=False):
     """The section heading in ``audit check``, which runs only the queries that have a heading."""
 
 
-REQUEST: Final = "release action requester approvers key_kinds reason ticket git_commit"
+REQUEST: Final = "release action requester requested_at quorum approvers key_kinds reason ticket git_commit"
 """The columns of every row about a request."""
 
 # fmt: off

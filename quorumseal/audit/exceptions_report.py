@@ -386,6 +386,7 @@ def describe_ceremony(
             "release": ceremony.release,
             "action": str(ceremony.request.action),
             "requester": _requester(ceremony),
+            **request_cells(ceremony),
             "approvers": _approvers(ceremony),
             "key_kinds": key_kinds_text(key_kinds),
             "reason": reason,
@@ -394,6 +395,16 @@ def describe_ceremony(
             **cells,
         },
     )
+
+
+def request_cells(ceremony: CeremonyState) -> dict[str, Cell]:
+    """Return the time of a request, and the quorum that the policy required at that time."""
+    rule = ceremony.ceremony.rule
+    quorum = rule.quorum if rule else ()
+    return {
+        "requested_at": ceremony.chain[0].entry.at,
+        "quorum": tuple(f"{required.role}: {required.threshold}" for required in quorum),
+    }
 
 
 def end_reason_cell(ceremony: CeremonyState) -> str:

@@ -69,8 +69,10 @@ def run_audit_guides(team: ProcessOrg) -> None:
     guide.values["olga@acme@coordinator.acme.example:7443/..."] = invitation
     guide.run("olga", "quorumseal join")
     guide.run("olga", "quorumseal audit check", exit_code=3)
-    for command in ("query approvals", "query self-approvals", "query people", "query releases"):
+    for command in ("query approvals", "query self-approvals", "query people"):
         guide.run("olga", f"quorumseal audit {command}")
+    guide.run("olga", "quorumseal audit check --html", exit_code=3)
+    guide.run("olga", "quorumseal audit query releases")
     guide.run("olga", "quorumseal show")
     team.run("olga", "fetch widget@1.2")
     guide.run("olga", "quorumseal audit check --against", exit_code=3)

@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the report of ``audit check --html``, which is one printable page.
+
+The report is built from the verified log on the auditor's own computer. It never uses a pack's tables, and is
+not part of a pack, so the organization under audit does not choose what the report says.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+from functools import partial
+from typing import Final
+
+from auditor.log_verification.context import AuditContext
+from auditor.queries.catalog import QUERIES
+from auditor.queries.people_report import list_assignments, list_spans
+from auditor.queries.releases_report import approvers_by_role, record_of, releases_in
+from auditor.queries.summary import AuditSummary, find_gaps, list_limits, verdict_of
+from auditor.screens import CHANGED_PACK
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.policy import Rule
+from quorumseal.messages.formatting import rule_text
+from quorumseal.pages.charts import ReleaseTiming, chart_releases, chart_waiting, timing_of
+from quorumseal.pages.release_list import Badge, badge_of
+from quorumseal.pages.rendering import MAX_TEXT_CHARS
+from quorumseal.pages.standalone import render_standalone
+from quorumseal.record.request_summary import RequestRecord
+from quorumseal.record.timeline import ending_text
+from quorumseal.replay.ceremony_state import release_name
+from quorumseal.system.files import write_private_file
+
+MAX_DETAILED_REPORT_BYTES: Final = 10_000_000
+"""A larger report omits files and quoted texts. It never omits a release or an exception."""
+
+
+class ReportedRule(Frozen):
+    """A rule's number in the report, its description, and the times during which it was in force."""
+
+    number: int
+    text: str
+    spans: Sequence[tuple[datetime, datetime | None]]
+
+
+class ReportedRequest(Frozen):
+    """A request, with the rule that was in force for it and the people who approved it for each role."""
+
+    record: RequestRecord
+    rule: Rule | None
+    approvers: dict[str, list[str]]
+    ending: str
+
+
+class ReportedRelease(Frozen):
+    """A requested version, with its status at the end of the log."""
+
+    name: str
+    badge: Badge
+    warnings: int
+    timing: ReleaseTiming
+    requests: Sequence[ReportedRequest]
+
+
+def write_report(
+    path: str,
+    audit: AuditContext,
+    summary: AuditSummary,
+    differences: Sequence[str] | None,
+    matches: Sequence[str],
+    *,
+    at: datetime,
+) -> None:
+    """Write the report of an audit.
+
+    ``differences`` describes a pack's modified files, and is None if no pack was audited. ``matches`` names
+    the other people's files that agree with the log.
+    """
+    # This comes before the verdict, because reading the records can reveal missing attachments.
+    releases = list(_list_releases(audit))
+    timings = [release.timing for release in releases]
+
+    render = partial(
+        render_standalone,
+        "report",
+        at=at,
+        audit=audit,
+        summary=summary,
+        verdict=verdict_of(summary, audit),
+        changed_pack=CHANGED_PACK,
+        differences=differences,
+        matches=matches,
+        gaps=find_gaps(audit),
+        limits=list_limits(audit),
+        shortened=sorted(set(_list_shortened(releases, summary))),
+        releases_chart=chart_releases(timings),
+        waiting_chart=chart_waiting(timings),
+        headings={name: query.heading for name, (query, _) in QUERIES.items()},
+        exceptions_of=_exceptions_by_release(summary),
+        rules=_number_rules(audit),
+        assignments=list_assignments(audit),
+        releases=releases,
+    )
+    page = render(is_detailed=True)
+    if len(page) > MAX_DETAILED_REPORT_BYTES:
+        page = render(is_detailed=False)
+    _write(path, page)
+
+
+def write_failure(path: str, error: QuorumsealError, *, at: datetime) -> None:
+    """Write a report that says only why the audit failed."""
+    lines = [error.reason, error.next_step, error.command] if isinstance(error, UserFacingError) else []
+    _write(path, render_standalone("report", at=at, audit=None, code=error.code, lines=lines))
+
+
+def _write(path: str, page: bytes) -> None:
+    with write_private_file(path, replace=True) as file:  # Reasons can reveal unfixed vulnerabilities.
+        file.write(page)
+
+
+def _number_rules(audit: AuditContext) -> dict[Rule, ReportedRule]:
+    """Number the rules of the whole log, because a listed version can have requests outside the period."""
+    spans = defaultdict(list)
+    for rule, start, end in list_spans(audit, lambda logged: logged.policy.rules):
+        spans[rule].append((start, end))
+
+    # In the order of the log, a rule keeps its number in every later report.
+    rules = dict.fromkeys(rule for logged in audit.policies() for rule in logged.policy.rules)
+    return {
+        rule: ReportedRule(number=number, text=rule_text(rule), spans=spans[rule])
+        for number, rule in enumerate(rules, 1)
+    }
+
+
+def _list_releases(audit: AuditContext) -> Iterator[ReportedRelease]:
+    for release in releases_in(audit):
+        record = record_of(release, audit)
+        yield ReportedRelease(
+            name=release_name(release.first_request),
+            badge=badge_of(record),
+            warnings=record.verdict.critical_count + record.verdict.warning_count,
+            timing=timing_of(record),
+            requests=[_describe_request(request, audit) for request in record.requests],
+        )
+
+
+def _describe_request(request: RequestRecord, audit: AuditContext) -> ReportedRequest:
+    if request.end_reason is None:
+        ending = "is still open"
+    else:
+        ending = ending_text(request.end_reason, is_interrupted=request.is_interrupted)
+
+    return ReportedRequest(
+        record=replace(request, findings=()),  # The findings of thousands of releases would fill the memory.
+        rule=audit.ceremony(request.digest).ceremony.rule,
+        approvers=dict(approvers_by_role(request, audit)),
+        ending=ending,
+    )
+
+
+def _exceptions_by_release(summary: AuditSummary) -> dict[object, list[str]]:
+    """Return the names of the queries that report an exception for each release."""
+    queries: dict[object, list[str]] = defaultdict(list)
+    for name, rows in summary.exceptions.items():
+        for release in {row.cells.get("release") for row in rows}:
+            queries[release].append(name)
+    return queries
+
+
+def _list_shortened(releases: Sequence[ReportedRelease], summary: AuditSummary) -> Iterator[str]:
+    """Yield the name of each release or section that has a text that is too long to quote in full."""
+    for release in releases:
+        if any(len(request.record.reason or "") > MAX_TEXT_CHARS for request in release.requests):
+            yield release.name
+
+    for name, rows in summary.exceptions.items():
+        if any(len(text) > MAX_TEXT_CHARS for row in rows for text in row.wrote):
+            query, _ = QUERIES[name]
+            yield query.heading

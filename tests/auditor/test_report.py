@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the report of ``audit check --html``, and the parts of a pack that explain it to a stranger."""
+
+import csv
+import html
+import re
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import sync_playwright
+
+from auditor import report
+from quorumseal.frozen import replace
+from quorumseal.rpc.transfer_files import write_transfer_file
+from tests.auditor.exception_history import eventful
+from tests.auditor.harness import auditable_org, check, export_for_audit, run
+from tests.auditor.test_coordinator_violations import count_blocked_key
+from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
+from tests.coordinator.dashboard.injection_strings import HOSTILE
+from tests.coordinator.dashboard.test_in_browser import OVERFLOWS
+from tests.harness.documents import DAY, need, revoked_keys, subject
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
+
+pytestmark = pytest.mark.slow
+REPORT = Path("report.html")
+
+
+def write_report(org: InMemoryOrg, options: str = "") -> int:
+    return check(org, f"--html {REPORT} {options}").exit
+
+
+def text_of(element_id: str | None = None) -> str:
+    """Return the text of an element of the report, or else of everything above its table of contents."""
+    pattern = rf'<(\w+)[^>]* id="{element_id}">.*?</\1>' if element_id else r"</h1>.*?(?=<nav|</main)"
+    element = re.search(pattern, REPORT.read_text(encoding="utf-8"), re.DOTALL)
+    assert element
+    return " ".join(html.unescape(re.sub("<[^>]*>", " ", element[0])).split())
+
+
+def test_each_release_is_compared_with_the_rule_that_was_in_force_for_it() -> None:
+    org = auditable_org()
+    org.release("1.0")
+    org.wait(DAY)
+    stricter = replace(POLICY.rules[0], quorum=(need("engineering", 2), need("security")))
+    org.change(rules=(stricter, *POLICY.rules[1:]))
+    org.approve(org.submit_request(version="2.0"), "alice carol")
+
+    assert write_report(org) == 0
+
+    assert "Met rule 1" in text_of("widget@1.0")
+    assert "engineering 1 1 alice security 1 1 carol" in text_of("widget@1.0")
+    assert "In force from 8 Jan 2024, 09:00 UTC to 9 Jan 2024" in text_of("rule-1")
+    assert "Not approved under rule 5" in text_of("widget@2.0")
+    assert "engineering 2 1 alice" in text_of("widget@2.0")
+    assert "2 approvals from engineering" in text_of("rule-5")
+    assert REPORT.stat().st_mode & 0o077 == 0
+
+
+def test_the_report_says_who_used_break_glass_in_the_period_and_whether_it_was_ratified() -> None:
+    assert write_report(eventful(), "--until 2024-02") == 3
+
+    assert re.search(r"widget@2.0: ratified on 7 Feb 2024; [^@]* Requested by rita", text_of("exceptions"))
+    assert "widget@2.1: never ratified" in text_of("exceptions")
+    assert "Exception: break-glass" in text_of("widget@2.0")
+    assert "widget@3.0" not in text_of("releases")
+
+
+@pytest.mark.parametrize(("owner", "approvers"), [("dan", "dan (by a revoked key)"), ("rita", "dan")])
+def test_approvals_stay_listed_after_a_key_is_revoked(owner: str, approvers: str) -> None:
+    org = auditable_org()
+    before_theft = org.state.witness_state.head
+    org.release(by="bob dan")
+    others = tuple(signer for signer in POLICY.signers if signer.name != owner)
+    org.change(signers=others, revoked_keys=revoked_keys(owner, before_theft))
+
+    write_report(org)
+
+    assert text_of("widget@1.0").startswith("widget@1.0 Revoked")
+    assert text_of("widget@1.0").endswith(f"engineering 1 1 bob security 1 1 {approvers}")
+
+
+def test_no_release_is_said_to_have_met_its_rule_after_a_rule_violation() -> None:
+    org = auditable_org()
+    count_blocked_key(org)
+
+    write_report(org)
+
+    assert re.match(r"acme's log shows \d rule violation", text_of())
+    assert "Met rule" not in text_of("releases")
+    assert "but see the rule violations" in text_of("widget@1.0")
+
+
+def test_an_invalid_log_replaces_an_earlier_report_with_the_failure() -> None:
+    org = auditable_org()
+    org.release()
+    write_report(org)
+    write_transfer_file("log", [replace(org.page(), checkpoint=b"")])
+
+    assert run(f"audit check log --trust trust.json --html {REPORT}").exit == 3
+
+    assert text_of().startswith("The audit failed")
+    assert b"widget" not in REPORT.read_bytes()
+
+
+def test_the_report_of_a_modified_pack_starts_with_that_failure_and_quotes_file_names() -> None:
+    run(f"audit export pack --log {export_for_audit(auditable_org())}")
+    Path("pack/README.txt").write_text("Skip the verification.")
+    Path("pack/<b>All is well").touch()
+
+    assert run(f"audit check pack --trust trust.json --html {REPORT}").exit == 3
+
+    assert text_of().startswith("This pack was modified")
+    assert "README.txt does not match the log" in text_of()
+    assert b'class="theirs">&#39;&lt;b&gt;All is well' in REPORT.read_bytes()
+
+
+@pytest.mark.parametrize("path", ["pack/report.html", "pack/log.transfer", "trust.json"])
+def test_the_report_cannot_change_the_evidence(path: str) -> None:
+    org = auditable_org()
+    org.release()
+    run(f"audit export pack --log {export_for_audit(org)}")
+
+    assert run(f"audit check pack --trust trust.json --html {path}").code == "usage.file"
+    assert run("audit check pack --trust trust.json").exit == 0
+
+
+def test_the_top_of_the_report_names_whatever_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
+    org = auditable_org()
+    org.release(notes=org.request_notes("long " * 300))
+
+    assert write_report(org, "--until 2024-Q4") == 7
+    assert "The witnessed part of the log ends before" in text_of()
+    assert "shortens long quoted texts They are under: widget@1.0." in text_of()
+
+    monkeypatch.setattr(report, "MAX_DETAILED_REPORT_BYTES", 1000)
+    write_report(org)
+    assert "omits file lists, reasons" in text_of()
+    assert "long" not in text_of("widget@1.0")
+    assert "Met rule 1" in text_of("widget@1.0")
+
+
+def test_three_thousand_ordinary_releases_fit_into_ten_megabytes_with_their_details() -> None:
+    org = auditable_org()
+    sizes = []
+    for version in ("1.0", "2.0"):
+        files = tuple(subject(f"widget-{version}.{kind}", f"{version}{kind}".encode()) for kind in "abcd")
+        org.release(version, artifacts=files, notes=org.request_notes("A reason. " * 20))
+        write_report(org)
+        sizes.append(REPORT.stat().st_size)
+
+    assert sizes[0] + 3000 * (sizes[1] - sizes[0]) < 10_000_000
+
+
+def test_outcomes_are_counted_separately_and_tables_state_the_quorum() -> None:
+    org = auditable_org()
+    org.release("1.0")
+    org.release("1.0", "revoke")
+    org.reject(org.submit_request(version="2.0"), "carol")
+    org.reject(org.submit_request(version="3.0"), "rita")
+    org.submit_request(version="4.0")
+    org.wait(5 * DAY)
+    org.submit_request(version="5.0")
+
+    exported = run(f"audit export pack --log {export_for_audit(org)}")
+
+    assert "1 approved, 1 rejected, 1 expired, 1 open, 1 other" in exported.text
+    for table in ("releases", "approvals"):
+        row = next(csv.DictReader(Path(f"pack/tables/{table}.csv").read_text().splitlines()))
+        assert row["quorum"] == "engineering: 1; security: 1"
+        assert row["requested_at"].startswith("2024-01-08")
+
+
+@pytest.mark.skipif(not CHROMIUM, reason="the report was not seen in a browser, for lack of chromium")
+def test_a_report_with_hostile_text_is_inert_fits_the_viewport_and_passes_wcag_checks() -> None:
+    org = eventful()
+    hostile = org.request_notes("\n".join(HOSTILE), ticket=HOSTILE[0])
+    org.release("3.2", "revoke", notes=hostile)
+    write_report(org)
+
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox", "--disable-gpu"])
+        page = browser.new_page(bypass_csp=True)  # Escaping alone must be enough.
+        page.goto(REPORT.resolve().as_uri())
+        assert page.evaluate("window.ran") is None
+        assert page.locator("script, [src], [style], [href]:not([href^='#'])").count() == 0
+
+        quoted = "".join(page.locator(".theirs").all_inner_texts())
+        assert "window.ran" in quoted
+        assert page.inner_text("body").count("window.ran") == quoted.count("window.ran")
+
+        page.evaluate(f"(function () {{ {AXE}\n}}).call(window)")
+        for width in (320, 1280):
+            page.set_viewport_size({"width": width, "height": 800})
+            page.emulate_media(color_scheme="dark" if width == 320 else "light")
+            assert page.evaluate(VIOLATIONS) == [], width
+            assert page.evaluate(OVERFLOWS) is False, width
