@@ -3,7 +3,7 @@
 
 ``Frozen`` is a thin layer over ``msgspec.Struct``. Dataclasses would offer the same features, but defining
 hundreds of them takes longer than everything else that a short command does (ADR 32). Quorumseal does not
-use msgspec's decoders, because signed documents need the stricter parser in ``proofs.strict_json``.
+decode signed documents with msgspec, because they need the stricter parser in ``proofs.strict_json``.
 """
 
 from collections.abc import Iterable, Mapping

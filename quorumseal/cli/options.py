@@ -89,6 +89,13 @@ def read_rfc3339_time(text: str) -> datetime:
     raise ArgumentTypeError("expected a time such as 2027-01-04T09:00:00Z")
 
 
+def read_page_path(text: str) -> str:
+    """Check the value of ``--html``. If the user forgot it, the page would replace the next file named."""
+    if not text.lower().endswith(".html"):
+        raise ArgumentTypeError("expected a file name that ends in .html")
+    return text
+
+
 def home_option(typed: Sequence[str]) -> str:
     """Extract ``--home DIR`` from a command line, so that it can be appended to a suggested command.
 

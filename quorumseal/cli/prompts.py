@@ -58,6 +58,7 @@ def is_confirmed(
     word: str = "yes",
     show_diff: Callable[[], None] | None = None,
     shows: str = _DIFF,
+    open_page: Callable[[], None] | None = None,
 ) -> bool:
     """Show the standard confirmation prompt, and return whether the user typed "yes".
 
@@ -68,9 +69,15 @@ def is_confirmed(
         word: What the user must type instead of "yes", for a risk that should not be accepted out of habit.
         show_diff: Displays the diff. If it is given, the prompt also offers "d".
         shows: What ``show_diff`` displays, worded to complete ``"d" to view ...``.
+        open_page: Opens the diff in a browser. If it is given with ``show_diff``, the prompt offers "b".
     """
-    diff_choice = f'"d" to view {shows}, ' if show_diff else ""
-    prompt = f'Type "{word}" to {verb}, {diff_choice}or press Enter to cancel: '
+    if open_page:
+        choices = f'"d" for {shows}, "b" for a browser, or Enter'
+    elif show_diff:
+        choices = f'"d" to view {shows}, or press Enter'
+    else:
+        choices = "or press Enter"
+    prompt = f'Type "{word}" to {verb}, {choices} to cancel: '
 
     while True:
         answer = ask(prompt).lower()
@@ -81,20 +88,29 @@ def is_confirmed(
 
         if answer == "d" and show_diff:
             show_diff()
+        elif answer == "b" and open_page:
+            open_page()
         else:
             expected = 'the whole word "yes"' if word == "yes" else f'"{word}"'
             sys.stderr.write(f"That answer was not recognized. To {verb}, type {expected}.\n")
 
 
-def confirm(*, yes: bool, show_change: Callable[[], None] | None = None, shows: str = _DIFF) -> None:
+def confirm(
+    *,
+    yes: bool,
+    show_change: Callable[[], None] | None = None,
+    shows: str = _DIFF,
+    open_page: Callable[[], None] | None = None,
+) -> None:
     """Ask the user to confirm a signature, and raise ``prompt.declined`` if they cancel.
 
     Args:
         yes: Whether ``--yes`` was given, which skips the prompt.
         show_change: Displays the diff if the user types "d".
         shows: What ``show_change`` displays, if that is not a diff.
+        open_page: Opens the review page if the user types "b".
     """
-    if not yes and not is_confirmed("sign", show_diff=show_change, shows=shows):
+    if not yes and not is_confirmed("sign", show_diff=show_change, shows=shows, open_page=open_page):
         raise declined()
 
 

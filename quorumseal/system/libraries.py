@@ -22,6 +22,7 @@ VERIFIER_LIBRARIES: Final = {"cryptography": "cryptography", "msgspec": "msgspec
 AIR_GAPPED_LIBRARIES: Final = {
     **VERIFIER_LIBRARIES,
     "Crypto": "pycryptodome",
+    "jinja2": "jinja2",
     "tomlkit": "tomlkit",
 }
 if sys.version_info < (3, 14):
@@ -38,7 +39,6 @@ ALL_LIBRARIES: Final = {
     "alembic": "alembic",
     "grpc_health": "grpcio-health-checking",
     "grpc_reflection": "grpcio-reflection",
-    "jinja2": "jinja2",
     "prometheus_client": "prometheus-client",
     "segno": "segno",
     "sqlalchemy": "sqlalchemy",

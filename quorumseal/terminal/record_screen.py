@@ -119,15 +119,10 @@ def draw_review(
     reviewed = record.request(request)
     local = arrange_findings(found)
     is_proved = any(finding.code == JOB_PROVED for finding in local)
-    from_others = _select_shared_findings(reviewed, local, is_proved=is_proved, with_facts=with_facts)
+    from_others = select_shared_findings(reviewed, local, with_facts=with_facts)
 
-    status = request_line(record, reviewed, viewer)
-    screen.say(*status)
-    verdict = verdict_line(record, viewer)
-    if verdict != status:
-        screen.say(*verdict)
-    _draw_warning_count(screen, local, from_others)
-    _draw_exceptions(screen, reviewed)
+    for severity, headline in review_headlines(record, reviewed, viewer, local, from_others):
+        screen.say(severity, headline)
 
     _draw_request_contents(screen, reviewed, viewer, is_proved=is_proved)
     if reviewed.is_open:
@@ -142,14 +137,36 @@ def draw_review(
     draw_own_findings(screen, local, heading=heading, with_facts=with_facts)
     if SANDBOX_NOTICE and local and reviewed.action.releases:
         screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
-    _draw_unreported_warnings(screen, reviewed, local, viewer)
+    if unreported := describe_unreported_warnings(reviewed, local, viewer):
+        screen.say(Severity.WARNING, unreported, indent=GAP)
 
 
-def _select_shared_findings(
-    request: RequestRecord, local: Sequence[Finding], *, is_proved: bool, with_facts: bool
+def review_headlines(
+    record: ReleaseRecord,
+    request: RequestRecord,
+    viewer: Viewer,
+    local: Sequence[Finding],
+    from_others: Sequence[SharedFinding],
+) -> list[tuple[Severity, str]]:
+    """Return the lines with which a review starts, both in the terminal and on its page."""
+    headlines = [request_line(record, request, viewer)]
+    verdict = verdict_line(record, viewer)
+    if verdict not in headlines:
+        headlines.append(verdict)
+
+    if warning_count := _warning_count_line(local, from_others):
+        headlines.append(warning_count)
+    for exception in exceptions_of(request):
+        headlines.append((Severity.WARNING, exception))
+    return headlines
+
+
+def select_shared_findings(
+    request: RequestRecord, local: Sequence[Finding], *, with_facts: bool
 ) -> list[SharedFinding]:
     """Return the findings of other signers that add something to the local findings."""
     seen = set(map(as_unverified_claim, local))
+    is_proved = any(finding.code == JOB_PROVED for finding in local)
 
     selected = []
     for shared in request.findings:
@@ -345,9 +362,9 @@ def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
         yield f"{count_text(role.missing, 'approval')} missing"
 
 
-def _draw_warning_count(
-    screen: Screen, local: Sequence[Finding], from_others: Sequence[SharedFinding]
-) -> None:
+def _warning_count_line(
+    local: Sequence[Finding], from_others: Sequence[SharedFinding]
+) -> tuple[Severity, str] | None:
     if from_others:
         # Count the colleagues' warnings themselves, and not the local finding that refers to them.
         local = [finding for finding in local if finding.code != COLLEAGUE_WARNED]
@@ -355,12 +372,12 @@ def _draw_warning_count(
 
     warnings = [finding.severity for finding in findings if finding.is_warning]
     if not warnings:
-        return
+        return None
 
     severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
     pronoun = "it" if len(warnings) == 1 else "them"
     advice = f"Discuss {pronoun} with the requester before you approve."
-    screen.say(severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}")
+    return severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}"
 
 
 def exceptions_of(request: RequestRecord) -> Iterator[str]:
@@ -442,9 +459,9 @@ def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
         screen.quote(report)
 
 
-def _draw_unreported_warnings(
-    screen: Screen, request: RequestRecord, local: Sequence[Finding], viewer: Viewer
-) -> None:
+def describe_unreported_warnings(
+    request: RequestRecord, local: Sequence[Finding], viewer: Viewer
+) -> str | None:
     """Name the earlier approvers whose signed findings omit a warning that the local review found.
 
     This prevents a malicious approver from hiding a warning by signing an empty list of findings.
@@ -453,9 +470,11 @@ def _draw_unreported_warnings(
     by_others = [approval for approval in request.approvals if approval.signer != viewer.name]
     names = [approval.signer for approval in by_others if not expected.issubset(approval.accepted_warnings)]
 
-    if names:
-        message = f"{names_text(names)} did not report some of these warnings when approving."
-        screen.say(Severity.WARNING, f"{message} Ask them which files they compared.", indent=GAP)
+    if not names:
+        return None
+
+    message = f"{names_text(names)} did not report some of these warnings when approving."
+    return f"{message} Ask them which files they compared."
 
 
 def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:

@@ -26,6 +26,12 @@ _RUNTIME_VARIABLES: Final = (
 _MAX_WINDOWS_MEMORY_BYTES: Final = 4 << 30
 
 
+def minimal_environment(variables: Collection[str]) -> dict[str, str]:
+    """Return the environment variables that Python needs, and those named in ``variables``."""
+    inherited = (*_RUNTIME_VARIABLES, *variables)
+    return {name: os.environ[name] for name in inherited if name in os.environ}
+
+
 def run_worker(
     module: str, request: bytes, *, max_bytes: int, max_seconds: float, variables: Collection[str] = ()
 ) -> bytes:
@@ -37,8 +43,7 @@ def run_worker(
         QuorumsealError: With the code ``service.failed``, if the worker fails, times out, or writes more than
             ``max_bytes``.
     """
-    inherited = (*_RUNTIME_VARIABLES, *variables)
-    environment = {name: os.environ[name] for name in inherited if name in os.environ}
+    environment = minimal_environment(variables)
 
     try:
         if sys.platform == "win32":

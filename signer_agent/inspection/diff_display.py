@@ -33,9 +33,11 @@ def render_diff_in_worker(params: DiffParams) -> str:
     try:
         return run_worker(_WORKER, request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS).decode()
     except QuorumsealError:
-        raise UserFacingError(
-            "service.failed", "The diff could not be generated", "Try again.", cause="diff"
-        ) from None
+        raise diff_failed_error() from None
+
+
+def diff_failed_error() -> UserFacingError:
+    return UserFacingError("service.failed", "The diff could not be generated", "Try again.", cause="diff")
 
 
 def show_in_pager(text: str, stream: TextIO) -> None:

@@ -105,7 +105,12 @@ def describe_vetoed(veto: Veto | LoggedVeto) -> str:
 
 def request_option(request: Request) -> str:
     """Return the ``--request`` option that selects the given request, for use in a suggested command."""
-    return f"--request {_hex_digest(request)[:_SHOWN_DIGITS]}"
+    return f"--request {request_id(request)}"
+
+
+def request_id(request: Request) -> str:
+    """Return the start of a request's digest, by which people recognize the request."""
+    return _hex_digest(request)[:_SHOWN_DIGITS]
 
 
 def _hex_digest(request: Request) -> str:

@@ -7,5 +7,6 @@ repository shows something else.
 ``packages`` reads the files that differ, passes their text to ``line_comparison``, and attaches each
 warning to the files and lines that caused it. The result is a ``ReleaseDiff`` (see ``model``), which
 ``screen`` renders for the terminal. ``worker`` is the child process that does all of this for an agent during
-a review.
+a review. For a browser, the worker only returns data (see ``encoding``), and the agent itself writes the
+``page``, with ``highlighting`` within lines.
 """

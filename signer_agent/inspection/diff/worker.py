@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The entry point of the child process that renders a diff during a review.
 
-The process reads ``DiffParams`` as JSON from standard input, and writes the rendered diff to standard output.
+The process reads ``DiffParams`` as JSON from standard input, and writes the diff to standard output, as
+terminal text or as data. It never writes HTML.
 """
 
 import json
@@ -10,12 +11,12 @@ import time
 from functools import partial
 from pathlib import PurePosixPath
 
-from quorumseal.frozen import plain
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.release_comparison import make_comparer, match_artifacts, reassess
+from signer_agent.inspection.diff.encoding import encode_diff
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
 from signer_agent.inspection.diff.screen import draw_terminal_diff
@@ -72,7 +73,7 @@ def main() -> None:
     change = read_release(params.sample, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
 
     if params.as_json:
-        rendered = json.dumps(plain(change.files))
+        rendered = encode_diff(change)
     else:
         rendered = draw_terminal_diff(change, OutputStyle(width=params.width, color=params.color))
     sys.stdout.buffer.write(rendered.encode())

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes a diff as an HTML page.
+
+The diff worker never writes markup. It returns data, which ``decode_diff`` checks and this module escapes. A
+false answer can misreport the files and add quoted warnings, but it cannot change the page's verdict, the
+review's findings, or the approvals, and it cannot mark anything as verified.
+"""
+
+from collections.abc import Sequence
+from html import escape
+from typing import Final
+
+from markupsafe import Markup
+
+from quorumseal.pages.standalone import render_standalone
+from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
+from quorumseal.record.finding_types import Finding
+from quorumseal.system.files import write_private_file
+from quorumseal.terminal.untrusted_text import visible
+from signer_agent.inspection.diff.highlighting import highlight_hunk
+from signer_agent.inspection.diff.model import CAVEAT, DiffLine, ReleaseDiff, quote_labeled_name
+
+_ROW_TAGS: Final = {"+": "ins", "-": "del", " ": "div"}
+
+
+def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], request: object = None) -> None:
+    """Write a page that only its owner can read. In a review, ``request`` is a ``RequestView``."""
+    known_codes = {finding.code for finding in findings if finding.is_warning}
+    page = render_standalone(
+        "review",
+        change=change,
+        findings=findings,
+        request=request,
+        diff_warnings=[finding for finding in change.warnings if finding.code not in known_codes],
+        caveat=CAVEAT,
+        sandbox_notice=SANDBOX_NOTICE or "",
+        quote_name=quote_labeled_name,
+        draw_hunk=_draw_hunk,
+    )
+
+    with write_private_file(path, replace=True) as file:
+        file.write(page)
+
+
+def _draw_hunk(hunk: Sequence[DiffLine]) -> Markup:
+    """Return the rows of a hunk. A template would be too slow for thousands of rows."""
+    rows = []
+    for line, highlight in zip(hunk, highlight_hunk(hunk), strict=True):
+        code = escape(highlight.before)
+        if highlight.changed:
+            code += f"<mark>{escape(highlight.changed)}</mark>"
+        code += escape(highlight.after)
+
+        tag = _ROW_TAGS[line.sign]
+        number = "" if line.sign == "-" else f"{line.number:d}"
+        if line.continues:
+            number = "↪"
+        rows.append(f"<{tag}><span>{number} {line.sign}</span><code>{code}</code></{tag}>")
+
+        for finding in line.warnings:
+            rows.append(f"<p>Warning for the line above: <q>{escape(visible(finding.message))}</q></p>")
+
+    return Markup("\n".join(rows))  # noqa: S704 - every text was escaped above
