@@ -5,7 +5,7 @@ from argparse import ArgumentParser
 from collections.abc import Mapping
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions, add_agent_options
+from quorumseal.cli.options import AgentOptions, add_agent_options, read_page_path
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
@@ -23,6 +23,7 @@ from signer_agent.releases.release_argument import (
     RequestIdOption,
     add_release_argument,
     add_request_option,
+    request_id,
     request_option,
 )
 from signer_agent.review.approval import describe_publication, publication_targets
@@ -46,6 +47,7 @@ class Options(AgentOptions, ReleaseArgument, RequestIdOption):
 
     files: list[str]
     diff: bool
+    html: str | None
     evidence_to: str | None
 
 
@@ -54,6 +56,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
     add("--diff", action="store_true", help="view the diff in a pager")
+    add("--html", type=read_page_path, metavar="FILE", help="write the review and the diff as a web page")
     add("--evidence-to", metavar="DIR", help="save the requester's evidence in a new directory")
     add_request_option(parser)
     add_agent_options(parser)
@@ -71,19 +74,15 @@ def run(options: Options) -> int:
         regular_evidence = regular.evidence if regular else {}
         evidence = {**regular_evidence, **review.evidence}
 
-        if options.diff or context.as_json or options.evidence_to is not None:  # The reader may never return.
+        if options.diff or options.html or context.as_json or options.evidence_to is not None:
+            # The reader may never return.
             note_files(context, ceremony.request, is_read=True)
         if options.evidence_to is not None:
             save_evidence(evidence, options.evidence_to)
         if ceremony.ending is None:
             remember_reviewed(context, group[0].request)
 
-        diff = None
-        if options.diff:
-            from signer_agent.review.diff import show_release_diff
-
-            diff = show_release_diff(context, review, as_json=context.as_json)
-
+        diff = _present_diff(context, review, options)
         if context.as_json:
             _print_as_json(context, record, review, diff)
             return ExitCode.DONE
@@ -94,6 +93,11 @@ def run(options: Options) -> int:
         if options.evidence_to is not None:
             saved = count_text(len(evidence), "evidence file")
             screen.say(Severity.FACT, f"Saved {saved} in {shell_quote(options.evidence_to)}.")
+        if options.html:
+            screen.say(
+                Severity.FACT,
+                f"Wrote the page for request {request_id(review.request)} to {shell_quote(options.html)}.",
+            )
 
         pending = record.request(ceremony.request.digest).pending_approvers
         if ceremony.ending is not None or context.name not in pending:
@@ -108,6 +112,20 @@ def run(options: Options) -> int:
         _draw_viewing_commands(context, review, evidence, options)
         _draw_deciding_commands(context, review, sources, options)
     return ExitCode.DONE
+
+
+def _present_diff(context: CommandContext, review: Review, options: Options) -> object:
+    """Write the page and show the diff if the user asked for them. Return ``diff`` for the JSON output."""
+    if options.html:
+        from signer_agent.review.page import write_review_page
+
+        write_review_page(context, review, options.html)
+
+    if options.diff:
+        from signer_agent.review.diff import show_release_diff
+
+        return show_release_diff(context, review, as_json=context.as_json)
+    return None
 
 
 def _print_as_json(context: CommandContext, record: ReleaseRecord, review: Review, diff: object) -> None:
@@ -131,7 +149,7 @@ def _draw_viewing_commands(
         command = context.repeat_command(f"--evidence-to evidence-{options.release.version}")
         context.screen.command("To save the evidence:", command)
 
-    if review.has_diff and not options.diff:
+    if review.has_diff and not (options.diff or options.html):
         context.screen.command("To view the diff:", context.repeat_command("--diff"))
 
 

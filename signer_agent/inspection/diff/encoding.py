@@ -25,8 +25,9 @@ def decode_diff(answer: str) -> ReleaseDiff:
         raise ValueError("the diff is malformed") from error
 
     for file in change.files:
-        if not all(file.hunks) or any(line.sign not in ("+", "-", " ") for line in file.lines):
-            raise ValueError("a hunk is malformed")
+        signs = {line.sign for line in (*file.lines, *file.notable_pieces)}
+        if not signs <= {"+", "-", " "}:
+            raise ValueError("a line has an unknown sign")
         if not all(finding.is_warning for finding in file.warnings):
             raise ValueError("the diff vouches for a file")
     return change

@@ -69,6 +69,6 @@ def _compare(old: str, new: str) -> tuple[Highlight, Highlight] | None:
 
 def _shared_start(old: str, new: str) -> str:
     """Return the text with which both lines start, without ending inside a word."""
-    shared = commonprefix([old, new])
+    shared = commonprefix([old, new])  # noqa: RUF071 - these are not paths
     is_inside_word = any(text.removeprefix(shared)[:1].isalnum() for text in (old, new))
     return shared.rstrip(_WORD_CHARACTERS) if is_inside_word else shared

@@ -18,7 +18,13 @@ from quorumseal.record.finding_types import Finding
 from quorumseal.system.files import write_private_file
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.inspection.diff.highlighting import highlight_hunk
-from signer_agent.inspection.diff.model import CAVEAT, DiffLine, ReleaseDiff, quote_labeled_name
+from signer_agent.inspection.diff.model import (
+    CAVEAT,
+    NOTABLE_PIECES,
+    DiffLine,
+    ReleaseDiff,
+    quote_labeled_name,
+)
 
 _ROW_TAGS: Final = {"+": "ins", "-": "del", " ": "div"}
 
@@ -33,6 +39,7 @@ def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], requ
         request=request,
         diff_warnings=[finding for finding in change.warnings if finding.code not in known_codes],
         caveat=CAVEAT,
+        notable_heading=NOTABLE_PIECES,
         sandbox_notice=SANDBOX_NOTICE or "",
         quote_name=quote_labeled_name,
         draw_hunk=_draw_hunk,
