@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator email' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --email --evidence --evidence-to --for --from --holder --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --remove --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --smtp --smtp-password-file --smtp-sender --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --email --evidence --evidence-to --for --from --holder --home --html --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --remove --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --smtp --smtp-password-file --smtp-sender --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -199,6 +199,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using list' -l json -d 'print the r
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a review -d 'Review a request without signing it'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l diff -d 'view the diff in a pager'
+complete -c quorumseal -n '_shtab_quorumseal_using review' -l html -xka "(__fish_complete_path (commandline -ct))" -d 'write the review and the diff as a web page'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l evidence-to -xka "(__fish_complete_path (commandline -ct))" -d 'save the requester'"'"'s evidence in a new directory'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l request -x -d 'act only on the request with this ID'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
@@ -531,6 +532,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using release-key accept' -l json -
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a compare -d 'Compare an artifact with an earlier version'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -l diff -d 'view the diff in a pager'
+complete -c quorumseal -n '_shtab_quorumseal_using compare' -l html -xka "(__fish_complete_path (commandline -ct))" -d 'write the findings and the diff as a web page'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'the earlier version; if omitted, all contents count as new'
 complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 1' -ka "(__fish_complete_path (commandline -ct))" -d 'the file to inspect'
