@@ -18,7 +18,6 @@ from signer_agent.inspection.diff.page import write_page
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.last_reviewed import has_seen_other_files
 from signer_agent.releases.release_argument import ReleaseId, request_id, request_option
-from signer_agent.review.approval import describe_publication
 from signer_agent.review.browser import open_in_browser, temporary_page_path
 from signer_agent.review.diff import read_release_diff
 from signer_agent.review.evidence import read_evidence
@@ -38,7 +37,6 @@ class RequestView:
         release_record = context.record(self.release)
         self.as_of = release_record.as_of
         self.record = release_record.request(request.digest)
-        self.publication = describe_publication(agent, request) if self.record.is_open else ""
 
         shared = select_shared_findings(self.record, review.findings, with_facts=False)
         self.shared_findings = list(map(self.record.without_passkey_signers, shared))
