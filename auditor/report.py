@@ -134,12 +134,17 @@ def _number_rules(audit: AuditContext) -> dict[Rule, ReportedRule]:
 def _list_releases(audit: AuditContext) -> Iterator[ReportedRelease]:
     for release in releases_in(audit):
         record = record_of(release, audit)
+
+        # A ratification is usually requested before its emergency, but reads better after it.
+        requests = sorted(
+            record.requests, key=lambda request: (request.ended_at or audit.at, request.ratifies)
+        )
         yield ReportedRelease(
             name=release_name(release.first_request),
             badge=badge_of(record),
             warnings=record.verdict.critical_count + record.verdict.warning_count,
             timing=timing_of(record),
-            requests=[_describe_request(request, audit) for request in record.requests],
+            requests=[_describe_request(request, audit) for request in requests],
         )
 
 

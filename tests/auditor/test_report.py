@@ -18,7 +18,7 @@ from tests.auditor.test_coordinator_violations import count_blocked_key
 from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
 from tests.coordinator.dashboard.injection_strings import HOSTILE
 from tests.coordinator.dashboard.test_in_browser import OVERFLOWS
-from tests.harness.documents import DAY, need, revoked_keys, subject
+from tests.harness.documents import DAY, HOUR, need, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 
 pytestmark = pytest.mark.slow
@@ -50,7 +50,7 @@ def test_each_release_is_compared_with_the_rule_that_was_in_force_for_it() -> No
     assert "Met rule 1" in text_of("widget@1.0")
     assert "engineering 1 1 alice security 1 1 carol" in text_of("widget@1.0")
     assert "In force from 8 Jan 2024, 09:00 UTC to 9 Jan 2024" in text_of("rule-1")
-    assert "Not approved under rule 5" in text_of("widget@2.0")
+    assert "Not yet approved under rule 5" in text_of("widget@2.0")
     assert "engineering 2 1 alice" in text_of("widget@2.0")
     assert "2 approvals from engineering" in text_of("rule-5")
     assert REPORT.stat().st_mode & 0o077 == 0
@@ -63,6 +63,21 @@ def test_the_report_says_who_used_break_glass_in_the_period_and_whether_it_was_r
     assert "widget@2.1: never ratified" in text_of("exceptions")
     assert "Exception: break-glass" in text_of("widget@2.0")
     assert "widget@3.0" not in text_of("releases")
+
+
+def test_a_ratified_escalation_is_charted_as_break_glass_and_precedes_its_ratification() -> None:
+    org = auditable_org()
+    regular = org.submit_request()
+    org.approve(org.escalate(regular), "bob carol")
+    org.wait(HOUR)
+    org.cosign_checkpoint()
+    org.wait(HOUR)
+    org.approve(regular)
+
+    write_report(org)
+
+    assert "0 regular 1 break-glass" in text_of("overview")
+    assert re.search(r"Break-glass release requested by alice .* Ratification", text_of("widget@1.0"))
 
 
 @pytest.mark.parametrize(("owner", "approvers"), [("dan", "dan (by a revoked key)"), ("rita", "dan")])
