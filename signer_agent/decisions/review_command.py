@@ -48,7 +48,13 @@ class Options(AgentOptions, ReleaseArgument, RequestIdOption):
     files: list[str]
     diff: bool
     html: str | None
+    save_to: str | None
     evidence_to: str | None
+
+    @property
+    def writes_files(self) -> bool:
+        """Whether the user asked for files to read outside this command."""
+        return any(path is not None for path in (self.html, self.save_to, self.evidence_to))
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -57,6 +63,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
     add("--diff", action="store_true", help="view the diff in a pager")
     add("--html", type=read_page_path, metavar="FILE", help="write the review and the diff as a web page")
+    add("--save-to", metavar="DIR", help="save the old and new release files in a new directory")
     add("--evidence-to", metavar="DIR", help="save the requester's evidence in a new directory")
     add_request_option(parser)
     add_agent_options(parser)
@@ -74,7 +81,7 @@ def run(options: Options) -> int:
         regular_evidence = regular.evidence if regular else {}
         evidence = {**regular_evidence, **review.evidence}
 
-        if options.diff or options.html or context.as_json or options.evidence_to is not None:
+        if options.diff or options.writes_files or context.as_json:
             # The reader may never return.
             note_files(context, ceremony.request, is_read=True)
         if options.evidence_to is not None:
@@ -115,7 +122,12 @@ def run(options: Options) -> int:
 
 
 def _present_diff(context: CommandContext, review: Review, options: Options) -> object:
-    """Write the page and show the diff if the user asked for them. Return ``diff`` for the JSON output."""
+    """Present the changes in each form that the user asked for. Return ``diff`` for the JSON output."""
+    if options.save_to is not None:
+        from signer_agent.review.saved_versions import save_versions
+
+        save_versions(context, review, options.save_to)
+
     if options.html:
         from signer_agent.review.page import write_review_page
 
@@ -145,6 +157,9 @@ def _draw_viewing_commands(
     context: CommandContext, review: Review, evidence: Mapping[str, bytes], options: Options
 ) -> None:
     """Offer the evidence and the diff, unless the user has already asked for them."""
+    if options.save_to is not None:  # Repeating the command would fail, because the directory now exists.
+        return
+
     if evidence and options.evidence_to is None:
         command = context.repeat_command(f"--evidence-to evidence-{options.release.version}")
         context.screen.command("To save the evidence:", command)

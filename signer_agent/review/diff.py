@@ -3,6 +3,8 @@
 
 import os
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import plain
@@ -15,6 +17,7 @@ from signer_agent.inspection.diff_display import (
     render_diff_in_worker,
     show_in_pager,
 )
+from signer_agent.inspection.inspector_runner import InspectionInput
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.review.inspection import COPY_FAILED, build_inspection_input, private_directory
 from signer_agent.review.review import Review
@@ -41,9 +44,17 @@ def read_release_diff(context: CommandContext, review: Review) -> ReleaseDiff:
 
 
 def _ask_worker(context: CommandContext, review: Review, style: OutputStyle, *, as_json: bool) -> str:
+    with copy_both_versions(context, review) as inputs:
+        params = DiffParams(sample=inputs, as_json=as_json, width=style.width, color=style.color)
+        return render_diff_in_worker(params)
+
+
+@contextmanager
+def copy_both_versions(context: CommandContext, review: Review) -> Iterator[InspectionInput]:
+    """Yield temporary, verified copies of the files of a release and of the previous release."""
     if not review.request.action.releases:
         reason = f"A request to {review.request.action} a release has no diff"
-        raise UserFacingError("usage.arguments", reason, "Omit --diff and --html.")
+        raise UserFacingError("usage.arguments", reason, "Omit --diff, --html, and --save-to.")
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
 
@@ -57,5 +68,4 @@ def _ask_worker(context: CommandContext, review: Review, style: OutputStyle, *, 
                 "service.failed", COPY_FAILED, "Check the free disk space, and try again.", cause="diff"
             ) from None
 
-        params = DiffParams(sample=inputs, as_json=as_json, width=style.width, color=style.color)
-        return render_diff_in_worker(params)
+        yield inputs

@@ -19,7 +19,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 
 _DATA_NAME: Final = re.compile(
-    r"(?ai)[^.]*|.*\.(csv|gz|html|jpg|jsonl?|log|md|pdf|png|sarif|spdx|tar|tgz|txt|xml|ya?ml|zip)"
+    r"(?ai)[^.]*|.*\.(csv|gz|html|jpg|jsonl?|log|md|pdf|png|sarif|spdx|tar|tgz|txt|whl|xml|ya?ml|zip)"
 )
 """Matches the names that a file manager treats as data, and not as a program or a shortcut."""
 
@@ -92,17 +92,22 @@ def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
 
     The requester chose the original names. Sanitizing them prevents path traversal and hidden files such as
     ``.git``, and requiring a new directory prevents existing files from being overwritten.
-
-    An unusual extension gets the suffix ``.bin``. Windows would show ``report.pdf.lnk`` as ``report.pdf``,
-    and could send the user's NTLM credentials to the requester's server just to draw the file's icon.
     """
     problem = f"Cannot save the evidence in {shell_quote(directory)}"
     with on_os_error(problem, "Specify a directory that does not exist yet."):
         os.mkdir(directory, mode=0o700)
         for number, (name, data) in enumerate(evidence.items(), start=1):
-            plain_name = "".join(char if char.isalnum() or char in ".-" else "_" for char in name[-60:])
-            if not _DATA_NAME.fullmatch(plain_name):
-                plain_name += ".bin"
-
-            with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
+            with open(os.path.join(directory, sanitize_file_name(number, name)), "xb") as file:
                 file.write(data)
+
+
+def sanitize_file_name(number: int, name: str) -> str:
+    """Return a numbered name that is safe to create, in place of a name that a requester chose.
+
+    An unusual extension gets the suffix ``.bin``. Windows would show ``report.pdf.lnk`` as ``report.pdf``,
+    and could send the user's NTLM credentials to the requester's server just to draw the file's icon.
+    """
+    plain_name = "".join(char if char.isalnum() or char in ".-" else "_" for char in name[-60:])
+    if not _DATA_NAME.fullmatch(plain_name):
+        plain_name += ".bin"
+    return f"{number}-{plain_name}"

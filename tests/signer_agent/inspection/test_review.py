@@ -155,3 +155,25 @@ def test_answering_d_at_the_approval_prompt_shows_the_diff_without_signing(peopl
     assert people.signers("1.1") == []
     people.run("bob", "approve widget@1.1", "d", "yes", "Our own helper.")
     assert people.signers("1.1") == ["bob"]
+
+
+def test_both_versions_are_saved_under_harmless_names_and_only_in_a_new_directory(people: CliOrg) -> None:
+    people.org.release(artifacts=(subject("docs/report.lnk", OLD),))
+    people.link.artifacts[sha256(OLD).digest()] = OLD
+    ask_for_next(people)
+
+    people.run("bob", "review widget@1.1 --save-to saved")
+    people.refused("bob", "review widget@1.1 --save-to saved", exit_code=2)
+
+    assert (people.directory / "saved/old/1-docs_report.lnk.bin").read_bytes() == OLD
+    assert (people.directory / "saved/new/1-widget-1.1.tgz").read_bytes() == NEW
+
+
+def test_a_file_with_the_wrong_hash_is_named_instead_of_saved(people: CliOrg) -> None:
+    ask_for_next(people)
+    people.build(OLD, "widget-1.1.tgz")
+
+    shown = people.run("bob", "review widget@1.1 widget-1.1.tgz --save-to saved").text
+
+    assert "Not saved, because no matching file is available: widget-1.1.tgz" in shown
+    assert list((people.directory / "saved/new").iterdir()) == []
