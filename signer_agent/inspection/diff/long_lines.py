@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from functools import partial
 from io import StringIO
+from itertools import chain
 from typing import Final
 
 from signer_agent.inspection.contents.sandboxed_reader import MAX_MEMORY_BYTES
@@ -38,7 +39,7 @@ def compare_split_texts(old: bytes, new: bytes, *, until: float) -> Hunks:
 def find_pieces_with_new_words(old: bytes, hunks: Hunks) -> Iterator[DiffLine]:
     """Yield each added piece of a long line that is the first to use a word that the old text lacks."""
     known = set(_WORD.findall(old.decode(errors="replace")))
-    added = (line for hunk in hunks for line in hunk if line.sign == "+" and line.is_piece)
+    added = (line for line in chain.from_iterable(hunks) if line.sign == "+" and line.is_piece)
     for piece in added:
         words = _WORD.findall(piece.text)
         if not known.issuperset(words):

@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator email' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --email --evidence --evidence-to --for --from --holder --home --html --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --remove --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --smtp --smtp-password-file --smtp-sender --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --email --evidence --evidence-to --for --from --holder --home --html --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --remove --request --restore --retire-before --revoke-key --role --save-to --script --share --shipped --signer --since --smtp --smtp-password-file --smtp-sender --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -200,6 +200,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_
 complete -c quorumseal -n '_shtab_quorumseal_using review' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l diff -d 'view the diff in a pager'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l html -xka "(__fish_complete_path (commandline -ct))" -d 'write the review and the diff as a web page'
+complete -c quorumseal -n '_shtab_quorumseal_using review' -l save-to -xka "(__fish_complete_path (commandline -ct))" -d 'save the old and new release files in a new directory'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l evidence-to -xka "(__fish_complete_path (commandline -ct))" -d 'save the requester'"'"'s evidence in a new directory'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l request -x -d 'act only on the request with this ID'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
@@ -569,6 +570,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using audit check' -l home -xka "(_
 complete -c quorumseal -n '_shtab_quorumseal_using audit check' -l from -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: read this log export'
 complete -c quorumseal -n '_shtab_quorumseal_using audit check' -l out -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: add what you sign to this transfer file'
 complete -c quorumseal -n '_shtab_quorumseal_using audit check' -l against -xka "(__fish_complete_path (commandline -ct))" -d 'compare the log with someone else'"'"'s pack, log export, bundle, status file, or split-view proof'
+complete -c quorumseal -n '_shtab_quorumseal_using audit check' -l html -xka "(__fish_complete_path (commandline -ct))" -d 'also write a printable report to this file'
 complete -c quorumseal -n '_shtab_quorumseal_using audit check' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using audit check; and test $_shtab_quorumseal_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'an audit pack, or a log export from fetch --log (default: your agent'"'"'s copy of the log)'
 complete -c quorumseal -n '_shtab_quorumseal_using audit; and test $_shtab_quorumseal_npos -eq 0' -a export -d 'Write an audit pack that can be verified offline'
