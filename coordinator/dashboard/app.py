@@ -20,7 +20,7 @@ from starlette.routing import Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from coordinator.dashboard import phone_routes
-from coordinator.dashboard.handlers import TOO_LARGE, PageHandlers
+from coordinator.dashboard.handlers import BAD_QUERY, TOO_LARGE, PageHandlers
 from coordinator.dashboard.periods import NOT_FOUND
 from coordinator.dashboard.queries import LogSnapshot
 from coordinator.dashboard.render_pool import BUSY, RenderPool
@@ -54,6 +54,7 @@ def make_app(context: ServiceContext, settings: DashboardSettings) -> ASGIApp:
 _HANDLERS: Final = {
     "/releases": PageHandlers.releases,
     "/releases/{product}/{version}": PageHandlers.release,
+    "/search": PageHandlers.search,
     "/people": PageHandlers.people,
     "/audit": PageHandlers.audit,
     "/size": PageHandlers.size,
@@ -61,6 +62,7 @@ _HANDLERS: Final = {
 _FILES: Final = {"dashboard.css": "text/css", "dashboard.js": "text/javascript", "icon.svg": "image/svg+xml"}
 _ERROR_PAGES: Final = {
     NOT_FOUND: (404, "Page not found", "Check the URL, or find the release in the list of releases."),
+    BAD_QUERY: (400, "This search is not valid", "Search for a few short words, or for one SHA-256."),
     BUSY: (503, "The dashboard is busy", "Try again in a moment."),
     TOO_LARGE: (500, "This page is too large", "To get all the data, run: quorumseal audit export pack"),
     "coordinator.not_set_up": (503, "Setup is not complete", "Not all initial signers have signed yet."),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the response for each dashboard URL. A handler runs in a thread and reads one log snapshot."""
 
+import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -9,20 +10,24 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 from coordinator.dashboard.audit_scope import DashboardScope
 from coordinator.dashboard.periods import NOT_FOUND, Days
 from coordinator.dashboard.queries import LogSnapshot
+from coordinator.dashboard.search import is_searchable, search_releases
 from coordinator.dashboard.settings import DashboardSettings
+from quorumseal.artifacts.digests import find_sha256
 from quorumseal.audit.catalog import EXCEPTION_QUERIES
 from quorumseal.audit.rows import exceptions_in
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
+from quorumseal.pages.charts import chart_releases, chart_waiting, timing_of
 from quorumseal.pages.organization import OrganizationView
 from quorumseal.pages.release import ReleaseView
-from quorumseal.pages.release_list import add_up, row_of, waiting_rows
+from quorumseal.pages.release_list import add_up, row_of, row_of_file, waiting_rows
 from quorumseal.pages.rendering import PageLayout, render
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.statements.policy_settings import is_demo
+from quorumseal.statements.policy_settings import is_demo, products_of
 from quorumseal.terminal.formatting import count_text
 
+BAD_QUERY: Final = "usage.arguments"
 TOO_LARGE: Final = "limit.size"
 MAX_PAGE_BYTES: Final = 4 << 20
 
@@ -47,6 +52,11 @@ class PageHandlers:
         ended = [row for row in rows if row.has_ended]
         ended.sort(key=lambda row: row.at, reverse=True)
 
+        timings = [timing_of(record) for record in records]
+        approved = [
+            timing for timing in timings if timing.approved_at and days.period.has(timing.approved_at)
+        ]
+
         # The earliest deadline comes first, and rows without a deadline come last.
         waiting = [row for record in self._snapshot.waiting() for row in waiting_rows(record)]
         waiting.sort(key=lambda row: (row.until is None, row.until or self._snapshot.at))
@@ -56,12 +66,37 @@ class PageHandlers:
             waiting=waiting,
             rows=ended,
             totals=add_up(rows) if is_complete else None,
+            over_time=chart_releases(approved),
+            waits=chart_waiting(approved),
             **self._navigation(days),
+        )
+
+    def search(self) -> Response:
+        """Render one page of the releases that match a query."""
+        query = self._params.get("q", "").strip()
+        require(is_searchable(query), BAD_QUERY)
+
+        before = None
+        if "before" in self._params:
+            require(re.fullmatch("[0-9]{1,15}", self._params["before"]) is not None, BAD_QUERY)
+            before = int(self._params["before"])
+
+        snapshot = self._snapshot
+        found = search_releases(snapshot.history, products_of(snapshot.state.policy), query, before)
+        records = snapshot.records(found.names)
+        sha256 = find_sha256(query)
+        return self._page(
+            "search",
+            query=query,
+            is_hash=sha256 is not None,
+            is_continued=before is not None,
+            rows=[row_of_file(record, sha256) if sha256 else row_of(record) for record in records],
+            resume_at=found.resume_at,
         )
 
     def release(self) -> Response:
         """Render a release. It has no approval links, because any reader could use or forward them."""
-        return self._page("release", page=ReleaseView(self._record()))
+        return self._page("release", page=ReleaseView(self._record(), self._snapshot.state))
 
     def people(self) -> Response:
         """Render the signers and rules of the active policy."""

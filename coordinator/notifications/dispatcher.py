@@ -24,6 +24,7 @@ from coordinator.notifications.duty_events import (
     summarize_duties,
 )
 from coordinator.notifications.policy_events import draw_policy_events
+from coordinator.notifications.reasons import with_reason
 from coordinator.notifications.release_events import APPROVED, ReleaseEvents
 from coordinator.publishing.export_progress import find_export
 from coordinator.publishing.release_scans import (
@@ -345,6 +346,9 @@ class ChannelDispatcher:
             export = find_export(self._context.get_value, release)
             events = ReleaseEvents(record, ceremonies, state, history, export)
             notifications = list(events.draw())
+
+        if self._settings.include_reasons:
+            notifications = [with_reason(notification, record) for notification in notifications]
 
         # Approvers are invited once they can download the files. Urgent requests never wait.
         regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)

@@ -96,6 +96,12 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
     return tuple(files)
 
 
+def find_sha256(text: str) -> bytes | None:
+    """Parse 64 hexadecimal digits, with or without the prefix ``sha256:``. Return None for any other text."""
+    match = re.fullmatch(r"(?:sha256:)?([0-9a-f]{64})", text.lower())
+    return bytes.fromhex(match[1]) if match else None
+
+
 def _refuse_link(path: str) -> None:
     """Reject a symbolic link, because it could point to another file by the time a program uses it."""
     if is_link(re.sub(_TRAILING_SEPARATORS, "", path)):

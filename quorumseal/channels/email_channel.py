@@ -19,7 +19,7 @@ from quorumseal.frozen import Frozen, Hidden
 from quorumseal.system.http_client import HttpClient, HttpRequestError, describe_network_error, tls_context
 
 _COLUMNS: Final = 76
-_UNFOLDED: Final = SMTP.clone(max_line_length=998)
+_UNFOLDED: Final = SMTP.clone(max_line_length=998, cte_type="7bit")
 """Allows long lines, because the default limit would cause long links and message IDs to be encoded."""
 
 

@@ -23,7 +23,7 @@ class Notification(Frozen, kw_only=True):
     """An event that people should be told about.
 
     Recipients cannot verify a notification, so it never contains a check mark. To prevent phishing, a
-    notification never contains free-form text from a person or a file.
+    notification contains no free-form text from a person or a file, unless the operator asks for reasons.
     """
 
     kind: str

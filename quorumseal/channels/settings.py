@@ -38,6 +38,8 @@ class NotificationSettings(Frozen):
 
     channels: Mapping[str, Channel]
     dashboard: str | None = None
+    include_reasons: bool = False
+    """Whether the notifications about an open request quote the requester's reason."""
 
     def with_addresses(self, addresses: Mapping[str, str]) -> "NotificationSettings":
         """Add the coordinator's stored addresses to each mail channel. Its own ``to`` takes precedence."""
@@ -67,7 +69,7 @@ def read_settings(
     A mail channel must list its recipients, unless the caller ``has_addresses`` of its own.
     """
     names = [name for name in fields.names() if name != "dashboard" and isinstance(fields.value(name), dict)]
-    fields.require_known("dashboard", *names)
+    fields.require_known("dashboard", "include_reasons", *names)
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
 
@@ -82,7 +84,8 @@ def read_settings(
         if lacks_recipients and not has_addresses:
             raise fields.object(name).invalid_field("to", "a table of email addresses")
 
-    return NotificationSettings(channels=channels, dashboard=dashboard)
+    include_reasons = "include_reasons" in fields and fields.flag("include_reasons")
+    return NotificationSettings(channels=channels, dashboard=dashboard, include_reasons=include_reasons)
 
 
 def _read_channel(fields: FieldReader, directory: Path) -> Channel:

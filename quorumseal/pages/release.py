@@ -6,15 +6,17 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.messages.duties import list_remarks
-from quorumseal.pages.release_list import badge_of, is_routine
+from quorumseal.pages.release_list import badge_of, describe_awaited, is_routine
 from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.next_steps import NextStep, PendingAction
-from quorumseal.record.release_record import ReleaseRecord, ReleaseState
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import WITNESSED, TimelineEvent
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.stops import witness_owner
 from quorumseal.rules.delivery import DeliveryState
+from quorumseal.rules.pending_approvers import approvers_to_notify
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.duty_text import command_text, purpose_text
 from quorumseal.terminal.formatting import names_text
@@ -48,10 +50,12 @@ class SuggestedCommand(Frozen):
 class ReleaseView:
     """A release record, arranged for the release template."""
 
-    def __init__(self, record: ReleaseRecord) -> None:
+    def __init__(self, record: ReleaseRecord, state: LogState) -> None:
+        self._state = state
         self.record = record
         self.main = record.request(record.main_request)
         self.badge = badge_of(record)
+        self.awaited = describe_awaited(self.main)
         self.name = f"{record.product}@{record.version}"
         self.requests = sorted(
             record.shown_requests, key=lambda request: (not request.is_open, not request.escalates)
@@ -72,6 +76,11 @@ class ReleaseView:
     def warned(self) -> list[str]:
         """The names of the people who accepted a warning when they approved the main request."""
         return sorted(approval.signer for approval in self.main.approvals if approval.accepted_warnings)
+
+    def asked_for(self, request: RequestRecord) -> frozenset[str]:
+        """Return who is being asked to approve. A phone is asked only after others have reviewed the files."""
+        ceremony = self._state.open_ceremonies.get(request.digest)
+        return approvers_to_notify(ceremony, self._state) if ceremony else frozenset()
 
     def reporters_of(self, shared: SharedFinding) -> tuple[str, ...]:
         """Return who reported a finding, omitting passkey approvers, who only saw the findings of others."""

@@ -6,16 +6,18 @@ from datetime import datetime, timedelta
 from statistics import median
 from typing import Final
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import NOT_INSPECTED, Finding
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState, RequestRecord
+from quorumseal.record.request_summary import RoleRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.terminal.delivery_text import delivery_summary
 from quorumseal.terminal.duty_text import purpose_text
-from quorumseal.terminal.summary_line import interrupted_requests
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.summary_line import Viewer, interrupted_requests, missing_text
 
 
 class Badge(Frozen, kw_only=False):
@@ -36,6 +38,7 @@ _BADGES: Final = {
     ReleaseState.REVOKED: Badge("stop", "Revoked"),
     ReleaseState.LAPSED: Badge("stop", "No longer valid"),
 }
+_MAX_NAMES: Final = 4
 _BREAK_GLASS: Final = Badge("glass", "Break-glass")
 _TASKS: Final = {
     PendingAction.WAIT: "the end of the hold",
@@ -55,9 +58,15 @@ class ReleaseRow(Frozen):
     version: str
     badge: Badge
     delivery: str
+    reason: str | None
+    ticket: str | None
     worst: Finding | None
+    """The most severe warning. Routine findings are only on the release's own page."""
+    gap: str
+    """What the approvers' findings do not cover, or an empty string."""
     more_warnings: int
     signed: tuple[str, ...]
+    roles: tuple[RoleRecord, ...]
     needed: int
     rejected_by: tuple[str, ...]
     at: datetime
@@ -76,12 +85,11 @@ class WaitingRow(Frozen):
     """An open request, or another pending action for a release, and the people who must act."""
 
     release: ReleaseRow
-    awaits: tuple[str, ...]
+    awaits: str
     task: str
     """A phrase that describes the pending action, or an empty string if the request is waiting for approvals.
     """
     until: datetime | None
-    needs_approvals: bool = False
 
 
 def badge_of(record: ReleaseRecord) -> Badge:
@@ -121,6 +129,11 @@ def is_routine(finding: Finding) -> bool:
     return (finding.code, finding.severity) == ("not-judged", Severity.UNKNOWN)
 
 
+def describe_awaited(request: RequestRecord) -> str:
+    """Name the people or roles that a request is waiting for, in the same words as the terminal."""
+    return missing_text(request, Viewer(), limit=_MAX_NAMES).removeprefix("is waiting for ")
+
+
 def signers_of(request: RequestRecord) -> tuple[str, ...]:
     """Return the sorted names of the signers whose approvals count toward a request."""
     return tuple(sorted(approval.signer for approval in request.approvals))
@@ -142,20 +155,19 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
         at = record.requests[0].requested_at
         took = None
 
-    findings = [shared.finding for shared in request.findings]
-    warning_count = sum(finding.is_warning for finding in findings)
-    worst = min(
-        findings, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
-    )
-
+    warnings = [shared.finding for shared in request.findings if shared.finding.is_warning]
     return ReleaseRow(
         product=record.product,
         version=record.version,
         badge=badge,
         delivery=delivery_summary(record),
-        worst=worst,
-        more_warnings=max(warning_count - 1, 0),
+        reason=request.reason,
+        ticket=request.ticket,
+        worst=warnings[0] if warnings else None,
+        gap=_describe_gap(request),
+        more_warnings=max(len(warnings) - 1, 0),
         signed=signers_of(request),
+        roles=request.roles,
         needed=sum(role.threshold for role in request.roles),
         rejected_by=request.ended_by if request.end_reason is EndReason.REJECTED else (),
         at=at,
@@ -164,9 +176,29 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
         is_provisional=record.verdict.break_glass,
         is_stopped=record.is_stopped,
         has_ended=record.verdict.state is not ReleaseState.WAITING,
-        is_warned=warning_count > 0,
+        is_warned=bool(warnings),
         has_exception=bool(request.waivers or request.lifted_entries),
     )
+
+
+def row_of_file(record: ReleaseRecord, sha256: bytes) -> ReleaseRow:
+    """Summarize the release of an approved file. After a revocation, other files can replace that file."""
+    if record.request(record.main_request).has_file(sha256):
+        return row_of(record)
+
+    approved = (request for request in record.requests if request.end_reason is EndReason.COMMITTED)
+    replaced = next(request for request in approved if request.has_file(sha256))
+    return replace(
+        row_of(record, replaced), badge=_BADGES[ReleaseState.REVOKED], delivery="replaced by other files"
+    )
+
+
+def _describe_gap(request: RequestRecord) -> str:
+    if request.approvals and not request.findings:
+        return "No signed findings"
+    if any(shared.finding.code == NOT_INSPECTED for shared in request.findings):
+        return "Not fully inspected"
+    return ""
 
 
 def _find_first_approved(record: ReleaseRecord) -> RequestRecord | None:
@@ -193,25 +225,20 @@ def _waiting_row(record: ReleaseRecord, step: NextStep) -> WaitingRow:
     if step.action is PendingAction.VETO:
         return WaitingRow(
             release=release,
-            awaits=(),
+            awaits="",
             task="the end of the veto window",
             until=request.veto_deadline or record.as_of,
         )
 
-    needs_approvals = step.action is PendingAction.DECIDE
-    if needs_approvals:
+    awaits = names_text(step.signers, "or", limit=_MAX_NAMES) if step.signers else ""
+    if step.action is PendingAction.DECIDE:
+        awaits = describe_awaited(request)
         task = "to ratify it" if request.ratifies else ""
     elif step.action in _TASKS:
         task = _TASKS[step.action]
     else:
         task = f"to {purpose_text(step, record)}"
-    return WaitingRow(
-        release=release,
-        awaits=step.signers,
-        task=task,
-        until=_find_due_time(record, step),
-        needs_approvals=needs_approvals,
-    )
+    return WaitingRow(release=release, awaits=awaits, task=task, until=_find_due_time(record, step))
 
 
 def _find_due_time(record: ReleaseRecord, step: NextStep) -> datetime | None:

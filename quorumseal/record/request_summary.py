@@ -159,6 +159,10 @@ class RequestRecord(Frozen):
         """
         return self.is_open and self.action is Action.BREAK_GLASS and not self.missing
 
+    def has_file(self, sha256: bytes) -> bool:
+        """Return whether one of the request's artifacts has this hash."""
+        return any(file.digest == f"sha256:{sha256.hex()}" for file in self.files)
+
     def without_passkey_signers(self, shared: SharedFinding) -> SharedFinding:
         """Remove the people who approved by passkey from a finding's signers, unless no one else signed it.
 

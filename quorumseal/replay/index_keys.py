@@ -96,9 +96,9 @@ def released(product: str, version: str | None = None) -> str:
     return f"released {product} {version.lower()}" if version else f"released {product}"
 
 
-def released_file(product: str, sha256: bytes) -> str:
-    """Return the key for the commit entries of a product's releases that contain a file with this hash."""
-    return f"file {product} {sha256.hex()}"
+def released_file(product: str | None, sha256: bytes) -> str:
+    """Return the key for the commit entries of the releases with a file, of one product or of all products."""
+    return f"file {product} {sha256.hex()}" if product else f"file {sha256.hex()}"
 
 
 def break_glass(product: str) -> str:

@@ -512,6 +512,7 @@ def _stage_commit(
     if request.action.releases:
         labels += [index_keys.released(product), index_keys.released(product, request.version)]
         labels += {index_keys.released_file(product, file.digest.sha256) for file in request.artifacts}
+        labels += {index_keys.released_file(None, file.digest.sha256) for file in request.artifacts}
     else:
         labels += [index_keys.revocations(), index_keys.revocations(product), index_keys.STOPS]
         state = _with_stop(state, logged)

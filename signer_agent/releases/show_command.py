@@ -1,45 +1,61 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal show``, which shows a release's status, findings, timeline, and approvals."""
 
-from argparse import ArgumentParser
+import os
+from argparse import ArgumentParser, ArgumentTypeError
+from contextlib import suppress
 from typing import Final
 
+from quorumseal.artifacts.digests import find_file, find_sha256, hash_files
 from quorumseal.cli.options import AgentOptions, add_agent_options
-from quorumseal.errors import ExitCode
+from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.messages.duties import list_remarks
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import approved_request
 from quorumseal.replay.vetoes import list_vetoes
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.record_screen import draw_record
-from quorumseal.terminal.screen import print_json
-from signer_agent.releases.command_context import open_context
+from quorumseal.terminal.screen import print_json, progress_meter
+from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.confirmations import examine_stops, stops_of
-from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
+from signer_agent.releases.release_argument import ReleaseId, read_release
 from signer_agent.releases.stop_reminder import remind_of_stops
 
 ABOUT: Final = """\
 Show a release's status, its timeline, and its missing approvals. If the
 coordinator is unreachable, this uses your local copy of the log.
 
-  quorumseal show widget@1.0"""
+To find the release in which a file was approved, give the file or its SHA-256.
+
+  quorumseal show widget@1.0
+  quorumseal show ./widget-1.0.tar.gz"""
 
 
-class Options(AgentOptions, ReleaseArgument):
+class Options(AgentOptions):
     """The options of ``quorumseal show``."""
 
+    release: str
     explain: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    add_release_argument(parser)
+    parser.add_argument("release", metavar="RELEASE", help="PRODUCT@VERSION, a file, or a file's SHA-256")
     parser.add_argument("--explain", action="store_true", help="also show digests and the full timeline")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
+    wanted = _read_argument(options.release)
     with open_context(options, needs_coordinator=False) as context:
-        record = context.record(options.release)
+        release = _find_release(context, wanted) if isinstance(wanted, bytes) else wanted
+        record = context.record(release)
+        if isinstance(wanted, bytes):
+            _check_not_replaced(context, record, wanted)
+
         stops = stops_of(context.agent, (request.digest for request in record.requests))
-        stops += [veto.stored for veto in list_vetoes(context.agent.history, *options.release)]
+        stops += [veto.stored for veto in list_vetoes(context.agent.history, *release)]
 
         if context.as_json:
             report = examine_stops(context.agent, stops)
@@ -56,3 +72,48 @@ def run(options: Options) -> int:
                 remarks.append(reminder)
             draw_record(context.screen, record, context.viewer, remarks=remarks, explain=options.explain)
     return ExitCode.DONE
+
+
+def _read_argument(text: str) -> ReleaseId | bytes:
+    """Return a release or a hash. A file comes last, so that its name cannot change what the others mean."""
+    with suppress(ArgumentTypeError):
+        return read_release(text)
+    if sha256 := find_sha256(text):
+        return sha256
+
+    if not os.path.lexists(text):
+        next_step = (
+            "Give PRODUCT@VERSION, such as widget@1.0, an existing file, or all 64 digits of a SHA-256."
+        )
+        raise UserFacingError("usage.arguments", "No valid release was specified", next_step)
+    (file,) = hash_files([find_file(text)], progress_meter("Hashing"))
+    return file.sha256
+
+
+def _find_release(context: CommandContext, sha256: bytes) -> ReleaseId:
+    """Return the only release in which a file was approved. Choosing among several could hide a revocation."""
+    history = context.agent.history
+    commits = history.find(index_keys.released_file(None, sha256))
+    if not commits:
+        reason = f"No approved release has a file with the SHA-256 {sha256.hex()}"
+        command = context.command("list")
+        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
+
+    requests = (approved_request(history, commit) for commit in reversed(commits))
+    releases = list(dict.fromkeys(map(ReleaseId.of, requests)))
+    if len(releases) > 1:
+        reason = f"This file is in {len(releases)} releases: {names_text(map(str, releases))}"
+        command = context.command(f"show {releases[0].argument}")
+        raise UserFacingError("usage.arguments", reason, "To show the newest, run:", command=command)
+    return releases[0]
+
+
+def _check_not_replaced(context: CommandContext, record: ReleaseRecord, sha256: bytes) -> None:
+    """Refuse to present a revoked file with the status of the files that have replaced it."""
+    if not record.request(record.main_request).has_file(sha256):
+        release = ReleaseId(record.product, record.version)
+        reason = f"Do not use this file. It was in {release}, which was revoked and approved with other files"
+        command = context.command(f"show {release.argument}")
+        raise UserFacingError(
+            "release.revoked", reason, "To see that version's history, run:", command=command
+        )

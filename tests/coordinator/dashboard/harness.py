@@ -43,6 +43,7 @@ PATHS = (
     "/releases/widget/2.4",
     "/releases/widget/2.3",
     "/releases/widget/2.1",
+    "/search?q=widget",
     "/people",
     "/audit",
     "/nothing",

@@ -22,7 +22,7 @@ HOSTILE = (
     "\u202egnp.exe\x1b[2J\x00 p\u0430ypal",
     "W" * 200,
 )
-HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit")
+HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit", "/search?q=widget")
 
 
 def org_that_says(texts: tuple[str, ...]) -> InMemoryOrg:

@@ -46,7 +46,8 @@ def test_every_page_fits_the_viewport_and_passes_automated_wcag_checks(
     looks: list[tuple[int, ColorScheme]] = [(320, "dark"), (1280, "light")]
     if count(0, deep=1):
         looks += [(320, "light"), (390, "light"), (390, "dark"), (1280, "dark")]
-    for path in PATHS if len(looks) > 2 else ("/releases", "/releases/widget/2.4", "/people", "/audit"):
+    main_paths = ("/releases", "/releases/widget/2.4", "/search?q=widget", "/people", "/audit")
+    for path in PATHS if len(looks) > 2 else main_paths:
         tab.goto(month.url(path))
         tab.evaluate(f"(function () {{ {AXE}\n}}).call(window)")
         for width, scheme in looks:

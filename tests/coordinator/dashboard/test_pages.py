@@ -8,6 +8,8 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.pages.rendering import MAX_TEXT_CHARS
+from quorumseal.record.finding_types import NOT_INSPECTED, Finding
+from quorumseal.record.severity import Severity
 from tests.coordinator.dashboard.harness import (
     FAILED,
     FOUNDED,
@@ -34,15 +36,23 @@ from tests.harness.publishers import with_targets
         ("/releases", "3 items are waiting"),
         (
             "/releases",
-            "widget 2.4 Waiting A new script runs at installation and 1 more a 1 of 2 carol or dan",
+            "widget 2.4 Waiting A new script runs at installation and 1 more Faster start-up.",
+        ),
+        ("/releases", "please be quick. engineering 1 of 1 security 0 of 1 carol or dan"),
+        ("/releases", "security 0 of 1 alice or bob, and for carol or dan"),
+        ("/releases", "Approved releases per day 4 regular 1 break-glass"),
+        ("/releases", "security 3 h 05 last in 4 of 4 · longest 7 h 05"),
+        (
+            "/releases/widget/2.4",
+            "gave for the release Faster start-up. All green, please be quick. Findings",
         ),
         (
             "/releases",
             "Approved 5 of 6 completed Approved with warnings 1 of 5 Break-glass releases 1 not ratified",
         ),
         ("/releases", "Median time to approval 3 h 05 for 4 regular releases"),
-        ("/releases", "widget 2.2 Rejected No signed findings rejected by carol"),
-        ("/releases", "widget 1.0 Approved 7 files changed alice, carol 1 Feb 4 h 05"),
+        ("/releases", "widget 2.2 Rejected No reason given rejected by carol"),
+        ("/releases", "widget 1.0 Approved No reason given alice, carol 1 Feb 4 h 05"),
         ("/releases?until=2024-01", "No release requests were completed"),
         ("/releases/widget/2.4", "alice reported the first warning and approved anyway"),
         ("/releases/widget/2.4", "Accepted: A new script runs at installation , 1 of 412 tests failed"),
@@ -152,12 +162,24 @@ def test_hostile_text_is_escaped_and_adds_no_html_elements() -> None:
     assert not set(html) & set("\u202e\x1b\x00")
 
 
+def test_the_list_omits_routine_findings_but_says_that_files_were_not_inspected() -> None:
+    routine = Finding(code="downloaded", severity=Severity.UNKNOWN, message="The downloaded files match")
+    skipped = Finding(code=NOT_INSPECTED, severity=Severity.UNKNOWN, message="9 files were not inspected")
+    org = org_with_findings(at=FOUNDED)
+    org.approve(org.submit_request(), notes=org.decision_notes(routine, skipped))
+    with showing(org) as pages:
+        text = pages.get("/releases").text
+    assert routine.message not in text
+    assert "Not fully inspected" in text
+
+
 def test_a_long_text_is_cut_and_says_so() -> None:
     org = org_with_findings(at=FOUNDED)
     org.submit_request(notes=org.request_notes("line\n" * 700))
     with showing(org) as pages:
         html = pages.get("/releases/widget/1.0").html
-    assert html.count("<br>") < 12
+    quotes = re.findall("<blockquote.*?</blockquote>", html)
+    assert max(quote.count("<br>") for quote in quotes) < 12
     assert f"⟨… {3500 - MAX_TEXT_CHARS} more characters⟩" in html
 
 
@@ -203,7 +225,7 @@ def test_labels_keep_their_capitals_and_a_fast_approval_does_not_take_no_time() 
         releases = pages.get("/releases").text
     assert "Status URL" in people
     assert "under 1 min for 1 regular release" in releases
-    assert "2 of 2 the end of the veto window 10 min" in releases
+    assert "engineering 1 of 1 security 1 of 1 the end of the veto window 10 min" in releases
 
 
 def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() -> None:
@@ -215,7 +237,8 @@ def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() ->
         releases = pages.get("/releases").text
         release = pages.get("/releases/widget/1.0").text
         assert "1 item is waiting" in releases
-        assert "widget 1.0 Break-glass No signed findings a 1 of 2 carol or dan Due now" in releases
+        assert "widget 1.0 Break-glass No signed findings" in releases
+        assert "engineering 1 of 1 security 0 of 1 carol or dan Due now" in releases
         assert release.count("quorumseal approve widget@1.0") == 1
         assert "--request" not in release
         assert "on a phone" not in release

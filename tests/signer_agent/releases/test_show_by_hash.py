@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests ``quorumseal show`` with a file or a hash instead of a release."""
+
+from hashlib import sha256
+
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, GOOD, subject
+
+HASH = sha256(GOOD).hexdigest()
+
+
+def test_a_file_or_its_hash_shows_the_release_once_it_is_approved(people: CliOrg) -> None:
+    request = people.org.submit_request(artifacts=(subject(),))
+    assert people.run("alice", f"show {ARTIFACT}", exit_code=None).code == "release.unknown"
+
+    people.org.approve(request)
+    people.org.cosign_checkpoint()
+    for argument in ARTIFACT, HASH, f"sha256:{HASH.upper()}":
+        assert "widget 1.0 is approved" in people.run("alice", f"show {argument}").text
+    assert people.run("alice", f"show {HASH[:12]}", exit_code=None).code == "usage.arguments"
+
+
+def test_a_file_in_several_releases_names_them_instead_of_choosing(people: CliOrg) -> None:
+    for version in "1.0", "2.0":
+        people.org.release(version, witness="carol", artifacts=(subject(),))
+    answer = people.run("alice", f"show {HASH}", exit_code=2)
+    assert "widget 2.0 and widget 1.0" in answer.text
+    assert "widget 2.0 is approved" in people.paste("alice", answer).text
+
+
+def test_a_revoked_file_does_not_get_the_status_of_its_replacement(people: CliOrg) -> None:
+    for action, content in ("release", GOOD), ("revoke", GOOD), ("release", b"fixed"):
+        people.org.release("1.0", action, witness="carol", artifacts=(subject(content=content),))
+    assert people.run("alice", f"show {ARTIFACT}", exit_code=None).code == "release.revoked"
