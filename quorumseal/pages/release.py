@@ -78,7 +78,7 @@ class ReleaseView:
         return sorted(approval.signer for approval in self.main.approvals if approval.accepted_warnings)
 
     def asked_for(self, request: RequestRecord) -> frozenset[str]:
-        """Return who is being asked to approve. A phone is asked only after others have reviewed the files."""
+        """Return who is being asked to approve. A phone is asked only after the reviews of others."""
         ceremony = self._state.open_ceremonies.get(request.digest)
         return approvers_to_notify(ceremony, self._state) if ceremony else frozenset()
 

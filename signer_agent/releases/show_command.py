@@ -91,7 +91,7 @@ def _read_argument(text: str) -> ReleaseId | bytes:
 
 
 def _find_release(context: CommandContext, sha256: bytes) -> ReleaseId:
-    """Return the only release in which a file was approved. Choosing among several could hide a revocation."""
+    """Return the only release in which a file was approved. Picking from several could hide a revocation."""
     history = context.agent.history
     commits = history.find(index_keys.released_file(None, sha256))
     if not commits:

@@ -20,7 +20,7 @@ from tests.coordinator.dashboard.harness import (
     showing,
 )
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
-from tests.harness.documents import DAY, MINUTE, names, need, subject
+from tests.harness.documents import DAY, MINUTE, names, need, signer, subject
 from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 from tests.harness.publishers import with_targets
@@ -171,6 +171,16 @@ def test_the_list_omits_routine_findings_but_says_that_files_were_not_inspected(
         text = pages.get("/releases").text
     assert routine.message not in text
     assert "Not fully inspected" in text
+
+
+def test_a_phone_approver_is_not_called_unresponsive_before_being_asked() -> None:
+    org = org_with_findings(at=FOUNDED, signers=(*POLICY.signers, signer("erin/phone", "security")))
+    request = org.submit_request()
+    with showing(org) as pages:
+        assert "for engineering and security" in pages.get("/releases/widget/1.0").text
+        assert "erin Will be asked after others" in pages.get("/releases/widget/1.0").text
+        org.approve(request, "alice")
+        assert "erin Has not responded" in pages.get("/releases/widget/1.0").text
 
 
 def test_a_long_text_is_cut_and_says_so() -> None:

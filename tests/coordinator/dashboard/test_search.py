@@ -11,6 +11,7 @@ from urllib.parse import quote
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.replay.log_state import revocations_of
 from quorumseal.replay.log_store import StoredEntry
 from tests.coordinator.dashboard.harness import FOUNDED, DashboardHarness, PageResponse, showing
 from tests.coordinator.dashboard.injection_strings import HOSTILE
@@ -119,7 +120,8 @@ def test_a_hash_finds_a_product_that_has_left_the_policy(org: InMemoryOrg) -> No
 
 def test_a_revoked_file_does_not_get_the_status_of_its_replacement(org: InMemoryOrg) -> None:
     org.release("1.0", "revoke", artifacts=(subject(content=b"oldest"),))
-    org.release("1.0", artifacts=(subject(content=b"fixed"),))
+    (revocation,) = revocations_of(org.state, org.store, "widget")
+    org.release("1.0", artifacts=(subject(content=b"fixed"),), lifts=names(revocation.commit))
     with showing(org) as pages:
         assert "widget 1.0 Revoked replaced by other files" in pages.get(f"/search?q={OLDEST}").text
         assert "widget 1.0 Approved" in pages.get(f"/search?q={sha256(b'fixed').hexdigest()}").text

@@ -3,8 +3,9 @@
 
 from hashlib import sha256
 
+from quorumseal.replay.log_state import revocations_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, GOOD, subject
+from tests.harness.documents import ARTIFACT, GOOD, names, subject
 
 HASH = sha256(GOOD).hexdigest()
 
@@ -29,6 +30,9 @@ def test_a_file_in_several_releases_names_them_instead_of_choosing(people: CliOr
 
 
 def test_a_revoked_file_does_not_get_the_status_of_its_replacement(people: CliOrg) -> None:
-    for action, content in ("release", GOOD), ("revoke", GOOD), ("release", b"fixed"):
-        people.org.release("1.0", action, witness="carol", artifacts=(subject(content=content),))
+    org = people.org
+    for action in "release", "revoke":
+        org.release("1.0", action, witness="carol", artifacts=(subject(),))
+    (revocation,) = revocations_of(org.state, org.store, "widget")
+    org.release(witness="carol", artifacts=(subject(content=b"fixed"),), lifts=names(revocation.commit))
     assert people.run("alice", f"show {ARTIFACT}", exit_code=None).code == "release.revoked"
