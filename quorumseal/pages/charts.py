@@ -14,8 +14,8 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
+from quorumseal.pages.release_list import find_first_approved
 from quorumseal.record.release_record import ReleaseRecord, RequestRecord
-from quorumseal.replay.ceremony_state import EndReason
 
 MAX_COLUMNS: Final = 14
 """Enough for the weeks of a quarter, and few enough to fit on a phone."""
@@ -69,12 +69,12 @@ class RoleWait(Frozen):
 
 def timing_of(record: ReleaseRecord) -> ReleaseTiming:
     """Return the timing of a version's first approval. A break-glass release has no waiting times."""
-    for request in record.requests:
-        if request.end_reason is EndReason.COMMITTED and request.action.releases:
-            by_break_glass = request.action is Action.BREAK_GLASS
-            waits = () if by_break_glass else _waits_of(request)
-            return ReleaseTiming(approved_at=request.ended_at, by_break_glass=by_break_glass, waits=waits)
-    return ReleaseTiming(approved_at=None, by_break_glass=False, waits=())
+    request = find_first_approved(record)
+    if request is None:
+        return ReleaseTiming(approved_at=None, by_break_glass=False, waits=())
+    if request.action is Action.BREAK_GLASS:
+        return ReleaseTiming(approved_at=request.ended_at, by_break_glass=True, waits=())
+    return ReleaseTiming(approved_at=request.ended_at, by_break_glass=False, waits=_waits_of(request))
 
 
 def _waits_of(request: RequestRecord) -> tuple[tuple[str, timedelta], ...]:

@@ -147,7 +147,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
     else:
         badge = badge_of(record)
 
-    first_approved = _find_first_approved(record)
+    first_approved = find_first_approved(record)
     if first_approved and first_approved.ended_at:
         at = first_approved.ended_at
         took = first_approved.ended_at - first_approved.requested_at
@@ -201,10 +201,13 @@ def _describe_gap(request: RequestRecord) -> str:
     return ""
 
 
-def _find_first_approved(record: ReleaseRecord) -> RequestRecord | None:
-    """Return the first approved request that releases the version."""
+def find_first_approved(record: ReleaseRecord) -> RequestRecord | None:
+    """Return the first approved request that releases the version.
+
+    A ratification never comes first, even if it was requested before the emergency that it ratifies.
+    """
     for request in record.requests:
-        if request.end_reason is EndReason.COMMITTED and request.action.releases:
+        if request.end_reason is EndReason.COMMITTED and request.action.releases and not request.ratifies:
             return request
     return None
 

@@ -36,18 +36,25 @@ To find the release in which a file was approved, give the file or its SHA-256.
 class Options(AgentOptions):
     """The options of ``quorumseal show``."""
 
-    release: str
+    release: ReleaseId | bytes | str
+    """A release, a SHA-256, or the path of a file."""
     explain: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("release", metavar="RELEASE", help="PRODUCT@VERSION, a file, or a file's SHA-256")
+    parser.add_argument(
+        "release", type=_read_argument, metavar="RELEASE", help="PRODUCT@VERSION, a file, or a file's SHA-256"
+    )
     parser.add_argument("--explain", action="store_true", help="also show digests and the full timeline")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
-    wanted = _read_argument(options.release)
+    wanted = options.release
+    if isinstance(wanted, str):
+        (file,) = hash_files([find_file(wanted)], progress_meter("Hashing"))
+        wanted = file.sha256
+
     with open_context(options, needs_coordinator=False) as context:
         release = _find_release(context, wanted) if isinstance(wanted, bytes) else wanted
         record = context.record(release)
@@ -74,20 +81,15 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_argument(text: str) -> ReleaseId | bytes:
-    """Return a release or a hash. A file comes last, so that its name cannot change what the others mean."""
+def _read_argument(text: str) -> ReleaseId | bytes | str:
+    """Parse ``RELEASE``. A path comes last, so that no file can change what a release or a hash means."""
     with suppress(ArgumentTypeError):
         return read_release(text)
     if sha256 := find_sha256(text):
         return sha256
-
-    if not os.path.lexists(text):
-        next_step = (
-            "Give PRODUCT@VERSION, such as widget@1.0, an existing file, or all 64 digits of a SHA-256."
-        )
-        raise UserFacingError("usage.arguments", "No valid release was specified", next_step)
-    (file,) = hash_files([find_file(text)], progress_meter("Hashing"))
-    return file.sha256
+    if os.path.dirname(text) or os.path.lexists(text):
+        return text
+    raise ArgumentTypeError("expected PRODUCT@VERSION, such as widget@1.0, a file, or a complete SHA-256")
 
 
 def _find_release(context: CommandContext, sha256: bytes) -> ReleaseId:

@@ -457,3 +457,12 @@ def test_a_record_does_not_name_the_key_type_of_a_blocked_approval() -> None:
     org.approve(request, "dan")
 
     assert dict(org.record().request(request.digest).key_kinds)["dan"].text == "software key"
+
+
+def test_a_request_has_only_the_files_that_it_lists() -> None:
+    org = InMemoryOrg()
+    org.submit_request(artifacts=(subject(),))
+    (request,) = org.record().requests
+
+    assert request.has_file(subject().digest.sha256)
+    assert not request.has_file(bytes(32))

@@ -37,3 +37,14 @@ def test_the_slowest_role_is_first_and_only_approved_regular_releases_count() ->
         RoleWait(role="security", median=2 * HOUR, longest=2 * HOUR, releases=3, times_last=2),
         RoleWait(role="engineering", median=HOUR, longest=2 * HOUR, releases=3, times_last=1),
     ]
+
+
+def test_an_emergency_still_counts_as_break_glass_after_its_older_regular_request_ratifies_it() -> None:
+    org = InMemoryOrg(at=FOUNDED)
+    regular = org.submit_request()
+    org.approve(org.escalate(regular, "rita"))
+    org.wait(org.settings.veto_window)
+    org.cosign_checkpoint()
+    org.approve(regular)
+
+    assert timing_of(org.record()).by_break_glass

@@ -44,7 +44,7 @@ def test_an_expired_request_can_be_repeated_but_is_not_waiting() -> None:
     org.submit_request()
     org.wait(4 * DAY)
 
-    (advice,) = ReleaseView(org.record()).advice()
+    (advice,) = ReleaseView(org.record(), org.state).advice()
 
     assert advice.command == "quorumseal request widget@1.0"
     assert waiting_rows(org.record()) == []
@@ -58,7 +58,7 @@ def test_every_pending_action_has_a_row_and_a_valid_command(action: PendingActio
     record = replace(org.record(), next_steps=(step,))
 
     (row,) = waiting_rows(record)
-    (advice,) = ReleaseView(record).advice()
+    (advice,) = ReleaseView(record, org.state).advice()
 
-    assert row.task or row.needs_approvals
+    assert row.task or action is PendingAction.DECIDE
     check_suggested_commands(advice.command)
