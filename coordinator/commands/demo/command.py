@@ -68,26 +68,38 @@ def run(options: Options) -> int:
         story = Story(computers, file, kept, is_interactive=is_interactive)
         story.play(is_sample=options.file is None)
         if options.explore:
-            _explore(computers, Screen(stream), story.find_dashboard())
+            _explore(computers, Screen(stream), story)
 
     arguments = " ".join(map(shell_quote, [str(file), *story.proof]))
     verify = f"quorumseal verify {arguments}"
     if options.json:
-        print_json({"done": True, "directory": str(kept), "bundle": str(story.bundle), "verify": verify})
+        print_json(
+            {
+                "done": True,
+                "directory": str(kept),
+                "bundle": str(story.bundle),
+                "review_page": str(story.review_page),
+                "audit_report": str(story.audit_report),
+                "verify": verify,
+            }
+        )
         return ExitCode.DONE
 
     screen = Screen(stream)
     screen.line()
     screen.say(Severity.PROVED, "The demo is complete. Its programs have stopped, and its keys are deleted.")
+    _draw_pages(screen, story)
     _draw_path(screen)
     screen.command("To verify the first release again, as a user would:", verify)
     return ExitCode.DONE
 
 
-def _explore(computers: Computers, screen: Screen, dashboard: str) -> None:
+def _explore(computers: Computers, screen: Screen, story: Story) -> None:
+    dashboard = story.find_dashboard()
     screen.line()
     screen.say(Severity.WAITING, "The demo keeps running until you press Ctrl+C.")
     screen.command("The dashboard is at:", dashboard)
+    _draw_pages(screen, story)
     _draw_path(screen)
 
     alice = f"quorumseal list --home {shell_quote(str(computers.directory / 'alice'))}"
@@ -99,6 +111,11 @@ def _explore(computers: Computers, screen: Screen, dashboard: str) -> None:
         if has_display:
             webbrowser.open(dashboard)
         signal.pause()
+
+
+def _draw_pages(screen: Screen, story: Story) -> None:
+    screen.command("The review page of the tampered build is at:", shell_quote(str(story.review_page)))
+    screen.command("The auditor's report is at:", shell_quote(str(story.audit_report)))
 
 
 def _draw_path(screen: Screen) -> None:

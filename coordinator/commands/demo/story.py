@@ -91,6 +91,8 @@ class Story:
         self._release = f"{self._product}@{version}"
         self.bundle = kept / f"{self._release}.quorumseal.json"
         self.proof = ["--bundle", str(self.bundle), "--trust", str(kept / "trust.json"), "--allow-demo"]
+        self.review_page = kept / "review.html"
+        self.audit_report = kept / "audit-report.html"
 
     def play(self, *, is_sample: bool) -> None:
         # The later releases are samples, which must not be compared with a user's own file.
@@ -116,6 +118,7 @@ class Story:
 
         self._begin_part("The audit verifies the whole log, and lists the emergency as an exception")
         self._show_result("erin", "audit", "check", exit_code=ExitCode.REFUSED, paragraphs=2)
+        self._write_page(self.audit_report, "erin", "audit", "check")
 
     def find_dashboard(self) -> str:
         """Return the dashboard's URL, which has a port that the system chose."""
@@ -241,7 +244,9 @@ class Story:
 
         previous = self._write_sample(f"{product}@1.0.0")
         tampered = self._write_sample(release, is_tampered=True)
-        self._computers.run("alice", "request", release, tampered, "--no-approve", "--yes")
+        details = "--reason", "A routine update with small fixes.", "--ticket", "REL-42"
+        self._computers.run("alice", "request", release, tampered, *details, "--no-approve", "--yes")
+        self._write_page(self.review_page, "dan", "review", release)
 
         self._show_result("dan", "compare", previous, tampered, exit_code=ExitCode.REFUSED)
         self._decide("dan", "rejects the release", "reject", release, "--reason", "It steals npm tokens.")
@@ -295,6 +300,12 @@ class Story:
         ratifiers = "bob", "carol", "dan", "erin"
         self._computers.run_together(dict.fromkeys(ratifiers, ("approve", hotfix, "--yes")))
         self._show_result("alice", "wait", hotfix)
+
+    def _write_page(self, path: Path, name: str, *arguments: str) -> None:
+        """Have a command write its page. Its exit code depends on the findings, so the file is checked."""
+        self._computers.attempt(name, *arguments, "--html", str(path))
+        if not path.exists():
+            self._computers.fail(name)
 
     def _write_sample(self, release: str, *, is_tampered: bool = False) -> str:
         product, _, version = release.partition("@")
