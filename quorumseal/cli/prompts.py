@@ -72,7 +72,7 @@ def is_confirmed(
         open_page: Opens the diff in a browser. If it is given with ``show_diff``, the prompt offers "b".
     """
     if open_page:
-        choices = f'"d" for {shows}, "b" for a browser, or Enter'
+        choices = f'"d" for {shows}, "b" to browse it, or Enter'
     elif show_diff:
         choices = f'"d" to view {shows}, or press Enter'
     else:
