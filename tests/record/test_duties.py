@@ -1,64 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who owes what for a version, after staff changes and under attack by a thief or the coordinator."""
 
-from typing import Any
-
 import pytest
 
-from quorumseal.kernel.statements import Request
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
-from quorumseal.record.next_steps import NextStep, UnloggedFacts
-from quorumseal.record.release_record import find_ratification_veto, make_record
-from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.record.release_record import find_ratification_veto
 from quorumseal.replay.log_state import revocations_of
-from quorumseal.statements.notes import Report
 from tests.harness.documents import DAY, approval, names, need, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg
 from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.record.duty_helpers import (
+    APPROVERS,
+    CANNOT_FINISH,
+    OTHER_FILES,
+    PEOPLE,
+    duties,
+    duties_after_lost_objection,
+    reported_emergency,
+)
 from tests.rules.delivery_helpers import publishing_org, report
 from tests.rules.staff_changes import change_rule, org_with_outdated_release, remove_member, rotate_key
 
-APPROVERS = "alice bob carol dan"
-PEOPLE = f"{APPROVERS} rita"
-CANNOT_FINISH = "cannot-finish alice bob carol"
-OTHER_FILES = (subject(content=b"other"),)
 HOLDERS = (AwaitedHolder(name="sec-1", reason=HolderReason.POLICY_NOT_ACCEPTED),)
 
 
 @pytest.fixture
 def org() -> InMemoryOrg:
     return InMemoryOrg()
-
-
-def describe(step: NextStep) -> str:
-    words = [step.action, *step.signers, *step.options]
-    if step.needs_files:
-        words.append("FILE")
-    if step.is_optional:
-        words.append("(optional)")
-    if step.refusal:
-        words.append(f"({step.refusal.code})")
-    return " ".join(words)
-
-
-def duties(org: InMemoryOrg, **facts: Any) -> list[str]:
-    ceremonies = ceremonies_of(org.store, "widget", "1.0")
-    record = make_record(ceremonies, org.state, org.store, {}, at=org.now, facts=UnloggedFacts(**facts))
-    return [describe(step) for step in record.next_steps]
-
-
-def duties_after_lost_objection(org: InMemoryOrg, reader: str, request: Request) -> list[str]:
-    return duties(org, reader=reader, opposed=frozenset({request.digest}))
-
-
-def reported_emergency(org: InMemoryOrg, regular: Request | None = None) -> Request:
-    """Return an approved emergency whose incident report has been submitted."""
-    emergency = org.escalate(regular) if regular else org.submit_request("rita", "break-glass")
-    org.approve(emergency)
-    org.wait(org.settings.veto_window)
-    org.cosign_checkpoint()
-    org.declare(Report, "alice", request=emergency.digest, text=org.attach("An outage."))
-    return emergency
 
 
 # Interrupted and expired releases

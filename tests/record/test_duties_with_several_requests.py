@@ -4,7 +4,7 @@
 from quorumseal.record.release_record import find_ratification_veto
 from tests.harness.documents import revoked_keys, subject
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.record.test_duties import APPROVERS, OTHER_FILES, PEOPLE, duties, reported_emergency
+from tests.record.duty_helpers import APPROVERS, OTHER_FILES, PEOPLE, duties, reported_emergency
 from tests.rules.delivery_helpers import release_again
 from tests.rules.staff_changes import remove_member, rotate_key
 

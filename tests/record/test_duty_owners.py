@@ -5,7 +5,7 @@ from quorumseal.frozen import replace
 from tests.harness.documents import need
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.record.test_duties import CANNOT_FINISH, PEOPLE, duties, duties_after_lost_objection
+from tests.record.duty_helpers import CANNOT_FINISH, PEOPLE, duties, duties_after_lost_objection
 from tests.rules.staff_changes import change_rule, remove_member
 
 
