@@ -15,7 +15,7 @@ from quorumseal.pages.rendering import STATIC, environment
 
 
 def render_standalone(name: str, **values: object) -> bytes:
-    """Render ``NAME.html``, which extends ``standalone.html``, with the dashboard's style and ``NAME.css``."""
+    """Render ``NAME.html``, which extends ``standalone.html``, with the shared style and ``NAME.css``."""
     sheets = [(STATIC / f"{sheet}.css").read_text(encoding="utf-8") for sheet in ("dashboard", name)]
     style = "\n".join(sheets)
     style_hash = b64encode(sha256(style.encode()).digest()).decode()
