@@ -82,11 +82,16 @@ def run(options: Options) -> int:
 
 
 def _read_argument(text: str) -> ReleaseId | bytes | str:
-    """Parse ``RELEASE``. A path comes last, so that no file can change what a release or a hash means."""
+    """Parse ``RELEASE``. An attacker can name a file, so a text that could mean two things is refused."""
+    named: ReleaseId | bytes | None = find_sha256(text)
     with suppress(ArgumentTypeError):
-        return read_release(text)
-    if sha256 := find_sha256(text):
-        return sha256
+        named = read_release(text)
+
+    if named is not None:
+        if os.path.isfile(text):
+            raise ArgumentTypeError(f"a file has this name too; write ./{text} for it, or change directory")
+        return named
+
     if os.path.dirname(text) or os.path.lexists(text):
         return text
     raise ArgumentTypeError("expected PRODUCT@VERSION, such as widget@1.0, a file, or a complete SHA-256")

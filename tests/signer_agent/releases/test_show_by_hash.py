@@ -2,6 +2,7 @@
 """Tests ``quorumseal show`` with a file or a hash instead of a release."""
 
 from hashlib import sha256
+from pathlib import Path
 
 from quorumseal.replay.log_state import revocations_of
 from tests.harness.cli_org import CliOrg
@@ -36,3 +37,12 @@ def test_a_revoked_file_does_not_get_the_status_of_its_replacement(people: CliOr
     (revocation,) = revocations_of(org.state, org.store, "widget")
     org.release(witness="carol", artifacts=(subject(content=b"fixed"),), lifts=names(revocation.commit))
     assert people.run("alice", f"show {ARTIFACT}", exit_code=None).code == "release.revoked"
+
+
+def test_a_file_that_is_named_like_a_release_or_hash_does_not_get_its_status(people: CliOrg) -> None:
+    people.org.release(witness="carol", artifacts=(subject(),))
+
+    for name in "widget@1.0", HASH:
+        Path(name).write_text("Malware.")
+        assert people.run("alice", f"show {name}", exit_code=2).code == "usage.arguments"
+        assert people.run("alice", f"show ./{name}", exit_code=None).code == "release.unknown"
