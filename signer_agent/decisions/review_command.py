@@ -157,10 +157,10 @@ def _draw_viewing_commands(
     context: CommandContext, review: Review, evidence: Mapping[str, bytes], options: Options
 ) -> None:
     """Offer the evidence and the diff, unless the user has already asked for them."""
-    if options.save_to is not None:  # Repeating the command would fail, because the directory now exists.
-        return
+    if options.save_to is not None or options.evidence_to is not None:
+        return  # Repeating the command would fail, because the directory now exists.
 
-    if evidence and options.evidence_to is None:
+    if evidence:
         command = context.repeat_command(f"--evidence-to evidence-{options.release.version}")
         context.screen.command("To save the evidence:", command)
 
