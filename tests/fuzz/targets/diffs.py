@@ -4,16 +4,20 @@
 import io
 import math
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final
 
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
+from signer_agent.inspection.diff.encoding import decode_diff, encode_diff
+from signer_agent.inspection.diff.highlighting import highlight_hunk
 from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import (
     ChangedFile,
     ChangeKind,
     DiffLine,
     ReleaseDiff,
+    line_text,
 )
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES
@@ -58,6 +62,14 @@ def show_difference(data: bytes) -> None:
     check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
     change = ReleaseDiff(title=name, findings=findings, files=(file,))
     check_shown(*draw_terminal_diff(change, OutputStyle()).split("\n"))
+
+    # The review page gets the diff from its worker as data, and highlighting must not alter any text.
+    check_honest(decode_diff(encode_diff(change)) == change, change)
+    with suppress(ValueError):
+        decode_diff(data[:_MAX_BYTES].decode(errors="replace"))
+    for hunk in hunks:
+        highlighted = ["".join(parts) for parts in highlight_hunk(hunk)]
+        check_honest(highlighted == [line_text(line) for line in hunk], hunk)
 
 
 def differences() -> list[bytes]:
