@@ -25,6 +25,7 @@ from auditor.log_verification.split_views import check_split_view_proofs
 from auditor.pack import find_pack_differences, read_manifest
 from auditor.queries.summary import exit_code_for_gaps, list_limits, summarize, summary_json
 from auditor.screens import CHANGED_PACK, draw_coverage, draw_limits, draw_pack_differences, draw_summary
+from quorumseal.cli.options import read_page_path
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import names_text
@@ -54,17 +55,18 @@ class Options(SourceOptions, AgainstOption):
 def add_arguments(parser: ArgumentParser) -> None:
     add_source_options(parser, as_option=False)
     add_against_option(parser)
-    parser.add_argument("--html", metavar="FILE", help="also write a printable report to this file")
+    parser.add_argument(
+        "--html", type=read_page_path, metavar="FILE", help="also write a printable report to this file"
+    )
 
 
 def run(options: Options) -> int:
-    source = LogSource.of(options)
     if options.html is None:
-        return _audit(source, options)
+        return _audit(options)
 
     _check_report_path(options.html, options)
     try:
-        return _audit(source, options)
+        return _audit(options)
     except QuorumsealError as error:
         from auditor.report import write_failure
 
@@ -82,7 +84,8 @@ def _check_report_path(path: str, options: Options) -> None:
             raise UserFacingError("usage.file", reason, "Specify another path with --html.")
 
 
-def _audit(source: LogSource, options: Options) -> int:
+def _audit(options: Options) -> int:
+    source = LogSource.of(options)
     with open_audit(source, options) as audit:
         differences = None
         if source.copy and source.is_pack:

@@ -28,10 +28,18 @@ from quorumseal.pages.standalone import render_standalone
 from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.timeline import ending_text
 from quorumseal.replay.ceremony_state import release_name
+from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.system.files import write_private_file
 
 MAX_DETAILED_REPORT_BYTES: Final = 10_000_000
 """A larger report omits files and quoted texts. It never omits a release or an exception."""
+_CAVEATS: Final = {
+    Validity.REVOKED: "it was later revoked",
+    Validity.REVOKED_KEY: "it depends on a key that was later revoked",
+    Validity.UNLISTED: "a new log did not inherit it",
+    Validity.UNWITNESSED: "it never got its witnesses",
+    Validity.AWAITS_WITNESS: "it does not have its witnesses yet",
+}
 
 
 class ReportedRule(Frozen):
@@ -49,6 +57,8 @@ class ReportedRequest(Frozen):
     rule: Rule | None
     approvers: dict[str, list[str]]
     ending: str
+    caveat: str | None
+    """Why an approved release does not verify, although it had its quorum."""
 
 
 class ReportedRelease(Frozen):
@@ -154,11 +164,18 @@ def _describe_request(request: RequestRecord, audit: AuditContext) -> ReportedRe
     else:
         ending = ending_text(request.end_reason, is_interrupted=request.is_interrupted)
 
+    ceremony = audit.ceremony(request.digest)
+    caveat = None
+    if ceremony.is_committed and request.action.releases:
+        validity = validity_of(ceremony, audit.state, audit.store, at=audit.at)
+        caveat = _CAVEATS.get(validity.condition)
+
     return ReportedRequest(
         record=replace(request, findings=()),  # The findings of thousands of releases would fill the memory.
-        rule=audit.ceremony(request.digest).ceremony.rule,
+        rule=ceremony.ceremony.rule,
         approvers=dict(approvers_by_role(request, audit)),
         ending=ending,
+        caveat=caveat,
     )
 
 

@@ -92,6 +92,8 @@ def test_approvals_stay_listed_after_a_key_is_revoked(owner: str, approvers: str
 
     assert text_of("widget@1.0").startswith("widget@1.0 Revoked")
     assert text_of("widget@1.0").endswith(f"engineering 1 1 bob security 1 1 {approvers}")
+    assert "but it depends on a key that was later revoked" in text_of("widget@1.0")
+    assert "Met rule" not in text_of("widget@1.0")
 
 
 def test_no_release_is_said_to_have_met_its_rule_after_a_rule_violation() -> None:
@@ -125,6 +127,7 @@ def test_the_report_of_a_modified_pack_starts_with_that_failure_and_quotes_file_
     assert run(f"audit check pack --trust trust.json --html {REPORT}").exit == 3
 
     assert text_of().startswith("This pack was modified")
+    assert "log shows" not in text_of()
     assert "README.txt does not match the log" in text_of()
     assert b'class="theirs">&#39;&lt;b&gt;All is well' in REPORT.read_bytes()
 
@@ -135,8 +138,24 @@ def test_the_report_cannot_change_the_evidence(path: str) -> None:
     org.release()
     run(f"audit export pack --log {export_for_audit(org)}")
 
-    assert run(f"audit check pack --trust trust.json --html {path}").code == "usage.file"
+    assert run(f"audit check pack --trust trust.json --html {path}").exit == 2
     assert run("audit check pack --trust trust.json").exit == 0
+
+
+def test_a_forgotten_file_name_does_not_make_the_report_replace_the_log() -> None:
+    export_for_audit(auditable_org())
+    log = Path("log").read_bytes()
+
+    assert run("audit check --html log --trust trust.json").exit == 2
+    assert Path("log").read_bytes() == log
+
+
+def test_an_invalid_period_replaces_an_earlier_report_with_the_failure() -> None:
+    org = auditable_org()
+    write_report(org)
+
+    assert write_report(org, "--since 2025-01-01 --until 2024-01-01") == 2
+    assert text_of().startswith("The audit failed")
 
 
 def test_the_top_of_the_report_names_whatever_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
