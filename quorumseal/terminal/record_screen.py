@@ -185,15 +185,21 @@ def select_shared_findings(
 
 def draw_earlier_reasons(screen: Screen, record: ReleaseRecord, action: Action) -> None:
     """Quote why a hold, revocation, or emergency was first requested. Whoever repeats it may not know."""
+    for heading, reason in list_earlier_reasons(record, action):
+        screen.line()
+        screen.line(heading)
+        screen.quote(reason, max_lines=3)
+
+
+def list_earlier_reasons(record: ReleaseRecord, action: Action) -> Iterator[tuple[str, str]]:
+    """Yield a heading and the untrusted reason for each unfinished hold, revocation, or emergency."""
     if action is Action.RELEASE:
         return
 
     for attempt in record.unfinished_attempts(action):
         if attempt.reason:
             author = attempt.machine_signer or attempt.requester
-            screen.line()
-            screen.line(f"Reason for the earlier, unfinished request by {author}")
-            screen.quote(attempt.reason, max_lines=3)
+            yield f"Reason for the earlier, unfinished request by {author}", attempt.reason
 
 
 def draw_own_findings(
@@ -450,13 +456,18 @@ def _draw_quotes(
 
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
-    """Draw each author's latest incident report, for the people who ratify a break-glass release."""
+    for heading, report in list_incident_reports(record):
+        screen.line()
+        screen.line(heading)
+        screen.quote(report)
+
+
+def list_incident_reports(record: ReleaseRecord) -> Iterator[tuple[str, str]]:
+    """Yield a heading and each author's latest report, for the people who ratify a break-glass release."""
     events = (event for event in record.timeline if event.description == REPORTED)
     reports = {event.signer: event.comment for event in events if event.comment}
     for author, report in reports.items():
-        screen.line()
-        screen.line(f"Incident report from {author}")
-        screen.quote(report)
+        yield f"Incident report from {author}", report
 
 
 def describe_unreported_warnings(

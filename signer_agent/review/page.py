@@ -10,6 +10,8 @@ from quorumseal.system.files import on_os_error
 from quorumseal.terminal.formatting import size_text
 from quorumseal.terminal.record_screen import (
     describe_unreported_warnings,
+    list_earlier_reasons,
+    list_incident_reports,
     review_headlines,
     select_shared_findings,
 )
@@ -37,6 +39,12 @@ class RequestView:
         release_record = context.record(self.release)
         self.as_of = release_record.as_of
         self.record = release_record.request(request.digest)
+
+        self.background = list[tuple[str, str]]()
+        if self.record.is_open:
+            self.background += list_earlier_reasons(release_record, self.record.action)
+        if self.record.ratifies:
+            self.background += list_incident_reports(release_record)
 
         shared = select_shared_findings(self.record, review.findings, with_facts=False)
         self.shared_findings = list(map(self.record.without_passkey_signers, shared))

@@ -11,6 +11,8 @@ from signer_agent.inspection.diff.model import DiffLine, Hunks
 from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES
 
 _MAX_SECONDS: Final = 2.0
+_MAX_SEARCH_STEPS: Final = 5_000_000
+"""About one second of work. A step visits one pair of equal lines."""
 _CONTEXT_LINES: Final = 3
 _BEGINNING_CHARS: Final = 120
 _LINE: Final = re.compile(r".*\n|.+")
@@ -20,17 +22,25 @@ _LINE: Final = re.compile(r".*\n|.+")
 class _Matcher(SequenceMatcher[str]):
     """A ``SequenceMatcher`` with a deadline, because a crafted text could take hours to compare.
 
-    After the deadline, all lines that have not been matched yet are reported as replaced.
+    After the deadline, all lines that have not been matched yet are reported as replaced. A search cannot be
+    interrupted, so the same applies to a range whose search would take too many steps.
     """
+
+    b2j: dict[str, list[int]]
+    """The positions that a search visits for each line. The base class sets this."""
 
     def __init__(self, old: list[str], new: list[str], until: float) -> None:
         super().__init__(None, old, new)
         self._until = min(until, time.monotonic() + _MAX_SECONDS)
 
+        steps = (len(self.b2j.get(line, ())) for line in old)
+        self._steps_before = list(accumulate(steps, initial=0))
+
     def find_longest_match(
         self, alo: int = 0, ahi: int | None = None, blo: int = 0, bhi: int | None = None
     ) -> Match:
-        if time.monotonic() > self._until:
+        steps = self._steps_before[-1 if ahi is None else ahi] - self._steps_before[alo]
+        if steps > _MAX_SEARCH_STEPS or time.monotonic() > self._until:
             return Match(alo, blo, 0)
         return super().find_longest_match(alo, ahi, blo, bhi)
 

@@ -37,13 +37,12 @@ def compare_split_texts(old: bytes, new: bytes, *, until: float) -> Hunks:
 
 
 def find_pieces_with_new_words(old: bytes, hunks: Hunks) -> Iterator[DiffLine]:
-    """Yield each added piece of a long line that is the first to use a word that the old text lacks."""
+    """Yield each added piece of a long line that uses a word that the old text lacks."""
     known = set(_WORD.findall(old.decode(errors="replace")))
     added = (line for line in chain.from_iterable(hunks) if line.sign == "+" and line.is_piece)
     for piece in added:
         words = _WORD.findall(piece.text)
         if not known.issuperset(words):
-            known.update(words)
             yield piece
 
 

@@ -16,15 +16,16 @@ from quorumseal.pages.standalone import render_standalone
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.finding_types import Finding
 from quorumseal.system.files import write_private_file
-from quorumseal.terminal.untrusted_text import visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 from signer_agent.inspection.diff.highlighting import highlight_hunk
 from signer_agent.inspection.diff.model import (
     CAVEAT,
+    INCOMPLETE_FILES,
     NOTABLE_PIECES,
     DiffLine,
     ReleaseDiff,
-    quote_labeled_name,
 )
+from signer_agent.inspection.diff.page_budget import fit_to_page
 
 _ROW_TAGS: Final = {"+": "ins", "-": "del", " ": "div"}
 
@@ -32,16 +33,20 @@ _ROW_TAGS: Final = {"+": "ins", "-": "del", " ": "div"}
 def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], request: object = None) -> None:
     """Write a page that only its owner can read. In a review, ``request`` is a ``RequestView``."""
     known_codes = {finding.code for finding in findings if finding.is_warning}
+    shown = fit_to_page(change)
     page = render_standalone(
         "review",
-        change=change,
+        change=shown,
+        summary=change.summary,
+        incomplete_names={file.name for file in shown.incomplete_files},
+        incomplete_heading=INCOMPLETE_FILES,
         findings=findings,
         request=request,
-        diff_warnings=[finding for finding in change.warnings if finding.code not in known_codes],
+        diff_warnings=[finding for finding in shown.warnings if finding.code not in known_codes],
         caveat=CAVEAT,
         notable_heading=NOTABLE_PIECES,
         sandbox_notice=SANDBOX_NOTICE or "",
-        quote_name=quote_labeled_name,
+        quote_name=quote_untrusted_name,
         draw_hunk=_draw_hunk,
     )
 

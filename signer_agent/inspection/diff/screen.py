@@ -9,18 +9,19 @@ from io import StringIO
 from itertools import groupby
 from typing import Final
 
+from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.inspection.diff.model import (
     CAVEAT,
+    INCOMPLETE_FILES,
     NOTABLE_PIECES,
     ChangedFile,
     DiffLine,
     ReleaseDiff,
     line_text,
-    quote_labeled_name,
 )
 
 _GUTTER = " │ "
@@ -36,6 +37,11 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
     screen.say(change.severity, f"{visible(change.title)}: {change.summary}")
     screen.add(CAVEAT)
     draw_findings(screen, change.warnings)
+
+    if incomplete := change.incomplete_files:
+        screen.say(Severity.UNKNOWN, f"{INCOMPLETE_FILES}:", indent=GAP)
+        for file in incomplete:
+            screen.say(file.severity, file.quoted_name, indent=GAP * 2)
 
     if len(change.files) > 1:
         _draw_file_list(screen, change, style)
@@ -87,7 +93,7 @@ def _draw_file(text: StringIO, file: ChangedFile, style: OutputStyle) -> None:
 
 
 def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle, *, indent: str = "") -> None:
-    name = quote_labeled_name(file.name)
+    name = file.quoted_name
     room = style.width - len(indent + GAP) - columns(name) - len(file.summary)
     screen.say(file.severity, name + " " * max(room, len(GAP)) + file.summary, indent=indent)
 

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Limits the lines on the review page, because a tiny archive could stall the agent and the browser."""
+
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.record.finding_types import warning
+from signer_agent.inspection.diff.model import ChangedFile, DiffLine, ReleaseDiff
+
+_MAX_WEIGHT: Final = 4_000_000
+"""A displayed character weighs 1, so this allows at most 20,000 rows."""
+_ROW_WEIGHT: Final = 200
+_ESCAPE_WEIGHT: Final = 10
+"""Outside plain ASCII, every character of a line is examined, and can become a code point."""
+_PAGE_FULL: Final = warning(
+    "page-full", "Some changes do not fit on this page. Read them in your terminal with --diff"
+)
+
+
+def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
+    """Return the diff without the lines of the files that do not fit, and with a warning about those.
+
+    Files with warnings get room first, then source, and within each group the smallest files. No file can
+    take more than half of the remaining room, so that it cannot push out all later ones.
+    """
+    files = list(change.files)
+    weights = [sum(map(_weigh, (*file.notable_pieces, *file.lines))) for file in files]
+
+    def priority(index: int) -> tuple[bool, bool, int]:
+        return not files[index].warnings, files[index].is_generated, weights[index]
+
+    room = _MAX_WEIGHT
+    omitted = []
+    for index in sorted(range(len(files)), key=priority):
+        if weights[index] <= room / 2:
+            room -= weights[index]
+        else:
+            omitted.append(files[index].quoted_name)
+            files[index] = _omit_lines(files[index])
+
+    if not omitted:
+        return change
+    finding = replace(_PAGE_FULL, details=tuple(omitted))
+    return replace(change, files=tuple(files), findings=(*change.findings, finding))
+
+
+def _weigh(line: DiffLine) -> int:
+    text = line.text.removesuffix("\n").removesuffix("\r").expandtabs(4)
+    character_weight = 1 if text.isascii() and text.isprintable() else _ESCAPE_WEIGHT
+    rows = 1 + len(line.warnings)
+    return rows * _ROW_WEIGHT + len(text) * character_weight
+
+
+def _omit_lines(file: ChangedFile) -> ChangedFile:
+    return replace(
+        file,
+        hunks=(),
+        notable_pieces=(),
+        is_whole=False,
+        unread=file.unread or "the page is full",
+        warnings=(*file.warnings, _PAGE_FULL),
+    )
