@@ -38,6 +38,8 @@ _CAVEATS: Final = {
     Validity.REVOKED_KEY: "it depends on a key that was later revoked",
     Validity.UNLISTED: "a new log did not inherit it",
     Validity.UNWITNESSED: "it never got its witnesses",
+    Validity.LAPSED: "this temporary approval has ended",
+    Validity.HELD: "it is on hold",
     Validity.AWAITS_WITNESS: "it does not have its witnesses yet",
 }
 

@@ -9,6 +9,9 @@ from signer_agent.inspection.diff.model import ChangedFile, DiffLine, ReleaseDif
 
 _MAX_WEIGHT: Final = 4_000_000
 """A displayed character weighs 1, so this allows at most 20,000 rows."""
+_MAX_LIST_WEIGHT: Final = 500_000
+"""The file list has a budget of its own, which allows about 2,000 files with ordinary names."""
+_MAX_UNLISTED_NAMES: Final = 10
 _ROW_WEIGHT: Final = 200
 _ESCAPE_WEIGHT: Final = 10
 """Outside plain ASCII, every character of a line is examined, and can become a code point."""
@@ -23,6 +26,7 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
     Files with warnings get room first, then source, and within each group the smallest files. No file can
     take more than half of the remaining room, so that it cannot push out all later ones.
     """
+    change = _fit_file_list(change)
     files = list(change.files)
     weights = [sum(map(_weigh, (*file.notable_pieces, *file.lines))) for file in files]
 
@@ -44,11 +48,40 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
     return replace(change, files=tuple(files), findings=(*change.findings, finding))
 
 
+def _fit_file_list(change: ReleaseDiff) -> ReleaseDiff:
+    """Return the diff without the files for whose names there is no room, and with a warning about those."""
+    room = _MAX_LIST_WEIGHT
+    listed = []
+    unlisted = []
+    for file in change.files:
+        names = [name for name in (file.name, file.link, file.same_as) if name]
+        weight = _ROW_WEIGHT + sum(map(_weigh_text, names))
+        if weight <= room:
+            room -= weight
+            listed.append(file)
+        else:
+            unlisted.append(file)
+
+    if not unlisted:
+        return change
+
+    message = (
+        f"This page omits {len(unlisted):,} of the changed files. List them in your terminal with --diff"
+    )
+    first_names = [file.quoted_name for file in unlisted[:_MAX_UNLISTED_NAMES]]
+    finding = warning(_PAGE_FULL.code, message, first_names)
+    return replace(change, files=tuple(listed), findings=(*change.findings, finding))
+
+
 def _weigh(line: DiffLine) -> int:
     text = line.text.removesuffix("\n").removesuffix("\r").expandtabs(4)
-    character_weight = 1 if text.isascii() and text.isprintable() else _ESCAPE_WEIGHT
     rows = 1 + len(line.warnings)
-    return rows * _ROW_WEIGHT + len(text) * character_weight
+    return rows * _ROW_WEIGHT + _weigh_text(text)
+
+
+def _weigh_text(text: str) -> int:
+    character_weight = 1 if text.isascii() and text.isprintable() else _ESCAPE_WEIGHT
+    return len(text) * character_weight
 
 
 def _omit_lines(file: ChangedFile) -> ChangedFile:

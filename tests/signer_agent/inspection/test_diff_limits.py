@@ -70,6 +70,21 @@ def test_a_huge_file_is_named_and_leaves_room_for_small_ones(tmp_path: Path, row
     assert (tmp_path / "page.html").stat().st_size < 100_000
 
 
+def test_a_flood_of_long_names_is_cut_off_with_a_warning(tmp_path: Path) -> None:
+    flood = [new_file("a/" * 1900 + str(number), 1) for number in range(3000)]
+    change = ReleaseDiff(title="", findings=(), files=tuple(flood))
+
+    assert "This page omits 2,876 of the changed files" in read_page_top(tmp_path, change)
+    assert (tmp_path / "page.html").stat().st_size < 1_500_000
+
+
+def test_a_file_in_another_encoding_is_named_although_its_lines_are_shown(tmp_path: Path) -> None:
+    old = "# coding: utf-7\n"
+    change = change_of(tmp_path, npm({"a.py": old}), npm({"a.py": old + "# +AAo-print(42)\n"}))
+
+    assert [file.name for file in change.incomplete_files] == ["a.py"]
+
+
 def test_warnings_and_source_get_room_before_bundles() -> None:
     bundle = replace(new_file("bundle", 4_000), is_generated=True)
     suspect = replace(new_file("suspect", 9_000), warnings=(warning("any", "A warning"),))
