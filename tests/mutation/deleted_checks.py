@@ -2,7 +2,7 @@
 # ruff: noqa: T201 - a program, which prints
 """Delete one check at a time, and find out whether a test fails.
 
-The run fails if tests catch fewer than 95% of the deleted checks, if a survivor has no explanation in
+The run fails if tests catch fewer than 99% of the deleted checks, if a survivor has no explanation in
 tests/mutation/survivors.toml, if an explanation there names no survivor, or if a test fails although no check
 is deleted. tests/mutation/checks.py defines what counts as a check.
 
@@ -36,10 +36,14 @@ PACKAGES: Final = (
     "quorumseal/replay/",
     "quorumseal/rules/",
     "quorumseal/policy/",
+    "signer_agent/releases/",
+    "signer_agent/replica/",
+    "signer_agent/requests/",
     "signer_agent/review/",
     "coordinator/api/",
     "coordinator/membership/",
     "coordinator/writer/",
+    "auditor/",
 )
 TESTS: Final = (
     "tests/statements",
@@ -54,7 +58,9 @@ TESTS: Final = (
     "tests/signer_agent/replica",
     "tests/signer_agent/releases",
     "tests/signer_agent/organization",
+    "tests/auditor",
     "tests/compatibility/test_other_versions.py",
+    "tests/ci/test_as_job.py",
     "tests/ci/test_escalation_stories.py",
     "tests/ci/test_hostile_escalations.py",
     "tests/ci/test_hostile_stops.py",
@@ -64,7 +70,7 @@ TESTS: Final = (
     "tests/signer_agent/inspection/test_review.py",
 )
 """The tests that are close to those packages. Adding others takes time, and can only raise the score."""
-MIN_CAUGHT_SHARE: Final = 0.95
+MIN_CAUGHT_SHARE: Final = 0.99
 MAX_TEST_SECONDS: Final = 600
 MIN_TIMEOUT_SECONDS: Final = 60
 

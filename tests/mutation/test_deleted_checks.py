@@ -75,11 +75,11 @@ def test_deleting_one_check_leaves_the_other_checks_active(
 @pytest.mark.parametrize(
     ("total", "explanations", "problem"),
     [
-        (20, {"a": "It is redundant."}, None),
-        (19, {"a": "It is redundant."}, "Tests must catch at least 95% of the deleted checks."),
-        (20, {}, "This survivor needs a test or an explanation: a"),
-        (20, {"a": " "}, "This survivor needs a test or an explanation: a"),
-        (20, {"a": "It is redundant.", "b": "It was redundant."}, "This explanation names no survivor: b"),
+        (100, {"a": "It is redundant."}, None),
+        (99, {"a": "It is redundant."}, "Tests must catch at least 99% of the deleted checks."),
+        (100, {}, "This survivor needs a test or an explanation: a"),
+        (100, {"a": " "}, "This survivor needs a test or an explanation: a"),
+        (100, {"a": "It is redundant.", "b": "It was redundant."}, "This explanation names no survivor: b"),
     ],
 )
 def test_a_run_needs_a_high_score_and_exactly_one_explanation_for_each_survivor(
