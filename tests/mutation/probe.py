@@ -14,6 +14,8 @@ DELETED_CHECK: Final = "MUTATION_DELETED_CHECK"
 """The name of the one check that is deleted. It is empty while tests run against the unchanged code."""
 TRACE_FILE: Final = "MUTATION_TRACE_FILE"
 """The file that lists the checks that have refused, and the deleted check if the test has reached it."""
+REPORTING_CHECKS: Final = ("check_split_view_proofs",)
+"""Functions that record a violation and never raise. Every call counts as a possible refusal."""
 
 _Value = TypeVar("_Value")
 _traced: set[tuple[str, str]] = set()
@@ -29,6 +31,9 @@ def trace(check: str) -> None:
 
 
 def is_deleted(check: str) -> bool:
+    if any(f": {function}(" in check for function in REPORTING_CHECKS):
+        trace(check)
+
     if os.environ.get(DELETED_CHECK) != check:
         return False
     trace(check)

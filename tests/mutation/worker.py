@@ -71,6 +71,7 @@ def start_worker(project: Path, pytest_arguments: Sequence[str], log: Path) -> I
     with TemporaryDirectory(prefix="mutate-") as scratch, log.open("w") as output:
         options = ["-p", __name__, "-p", "no:cacheprovider", f"--basetemp={scratch}/tests"]
         options.append("--timeout-method=thread")  # ``_run_tests`` needs SIGALRM for its shorter timeouts.
+        options.append("--tb=native")  # Other styles parse the source of every frame, which is slow.
         with theirs:
             process = subprocess.Popen(
                 [sys.executable, "-m", "pytest", *options, *pytest_arguments],
