@@ -66,6 +66,7 @@ TESTS: Final = (
     "tests/ci/test_hostile_stops.py",
     "tests/ci/test_job_request_checks.py",
     "tests/ci/test_oidc_admission.py",
+    "tests/oci/test_name_collisions.py",
     "tests/oci/test_requests.py",
     "tests/signer_agent/inspection/test_review.py",
 )

@@ -58,6 +58,10 @@ def log_change(org: InMemoryOrg, origin: str = "acme/1") -> Proposal:
         ),
         ({"signing": {**KEYS.signing, "dan": (key("dan/phone"),)}}, 'keys for dan that "join" cannot have'),
         ({"signing": {**KEYS.signing, "dan": (Key(scheme="odd", public="x"),)}}, "cannot use"),
+        (
+            {"agents": {name: agent for name, agent in KEYS.agents.items() if name != "ci"}},
+            'keys for ci that "join" cannot have',
+        ),
         ({"revoked": revoked_keys("alice/next")}, "cannot be displayed in full"),
     ],
 )
