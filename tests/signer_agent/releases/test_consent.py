@@ -4,8 +4,10 @@
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.statements.notes import RequestNotes
+from signer_agent.signing.statements import now
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT
+from tests.harness.documents import ARTIFACT, DAY, HOUR, names
 from tests.harness.in_memory_org import POLICY
 from tests.harness.publishers import PYPI, with_targets
 
@@ -109,3 +111,37 @@ def test_a_script_does_not_publish_what_the_current_policy_would_not_approve(peo
     people.org.change(rules=(replace(release_rule, quorum=stricter, requester_counts=True), *other_rules))
 
     assert people.refused("bob", "publish widget@1.0 --yes").code == "review.warnings"
+
+
+def test_an_emergency_that_the_rules_refuse_leaves_no_regular_request(people: CliOrg) -> None:
+    release, revoke, emergency, hold = POLICY.rules
+    people.org.change(rules=(release, revoke, replace(emergency, requesters=names("security")), hold))
+
+    people.refused("rita", f"break-glass widget@1.0 {ARTIFACT} --reason Outage. --yes")
+
+    assert people.ceremony_states() == []
+
+
+def test_a_request_whose_deadline_passed_during_the_prompt_is_not_signed(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    later = now() + 2 * DAY
+
+    def confirm_later() -> str:
+        monkeypatch.setattr("signer_agent.signing.statements.now", lambda: later)
+        monkeypatch.setattr("signer_agent.requests.submission.now", lambda: later)
+        return "yes"
+
+    refused = people.refused("rita", f"request widget@1.0 {ARTIFACT} --deadline 1d", confirm_later)
+
+    assert refused.code == "request.expired"
+
+
+def test_revoke_does_not_join_a_request_whose_deadline_has_passed(people: CliOrg) -> None:
+    people.org.release()
+    notes = RequestNotes(deadline=people.org.now + HOUR).to_json()
+    people.org.submit_request(action="revoke", notes=notes)
+
+    declined = people.refused("alice", "revoke widget@1.0 --reason Malware.", "no")
+
+    assert "The open request by rita" in declined.text
