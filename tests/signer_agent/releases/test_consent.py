@@ -13,7 +13,7 @@ from tests.harness.publishers import PYPI, with_targets
 
 pytestmark = pytest.mark.slow
 
-MANUAL_TARGET = pytest.mark.policy(**with_targets(replace(PYPI, manual=True)))
+MANUAL_TARGET: pytest.MarkDecorator = pytest.mark.policy(**with_targets(replace(PYPI, manual=True)))
 REPORT = "report widget@1.0 --reason 'A certificate expired.'"
 
 

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``fetch`` and ``wait`` refuse validly signed responses that do not fit the agent's copy of the log."""
+"""``fetch`` and ``wait`` fail if a response is missing, or does not fit what the agent knows."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
+from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
@@ -68,3 +70,19 @@ def test_wait_does_not_retry_after_a_forged_checkpoint(people: CliOrg) -> None:
 
     assert failed.code == "log.proof"
     assert "Still waiting" not in failed.text
+
+
+def test_wait_does_not_retry_after_its_timeout(people: CliOrg) -> None:
+    outage = QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
+    people.link.change_page = Mock(side_effect=[outage, people.org.page()])
+
+    assert people.run("rita", "wait widget@1.0 --timeout 0", exit_code=7).code == "coordinator.unreachable"
+    assert people.link.calls == ["read"]
+
+
+def test_wait_confirms_nothing_while_the_log_lacks_one_of_the_signers_statements(people: CliOrg) -> None:
+    people.org.submit_request()
+    people.link.take = lambda _envelope: None
+    people.run("alice", "approve widget@1.0 --yes", exit_code=None)
+
+    assert people.run("alice", "wait --confirmed --timeout 0", exit_code=None).code == "log.withheld"

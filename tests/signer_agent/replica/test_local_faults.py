@@ -1,16 +1,45 @@
 # SPDX-License-Identifier: Apache-2.0
 """An agent stops with a clear error if its own files are unusable or contradict each other."""
 
+import time
 from datetime import UTC, datetime
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from signer_agent.home.home import OLDEST_REPLICA_VERSION
+from signer_agent.home.home import OLDEST_REPLICA_VERSION, AgentHome
 from signer_agent.replica import database
 from signer_agent.replica.database import ReplicaDatabase
 from signer_agent.replica.own_stops import find_own_stop, stop_file
 from signer_agent.replica.witness import cosign_latest_checkpoint
 from tests.harness.agents import AgentFactory, branch_of, code_of
+
+
+def forbid_retries(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = SimpleNamespace(monotonic=time.monotonic, sleep=lambda _seconds: pytest.fail("It was retried."))
+    monkeypatch.setattr(database, "time", clock)
+
+
+def test_only_a_locked_database_is_retried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    home = AgentHome.find(str(tmp_path))
+    home.replica_file.write_bytes(b"junk" * 1000)
+    forbid_retries(monkeypatch)
+
+    assert code_of(lambda: ReplicaDatabase(home)) == "home.damaged"
+
+
+def test_a_locked_database_is_not_retried_after_the_time_limit(
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", -1)
+    monkeypatch.setattr(database, "_LOCK_SLICE_SECONDS", 0)
+    forbid_retries(monkeypatch)
+    holder = agent_factory.open("dan").replica.database
+    waiter = agent_factory.open("dan").replica.database
+
+    with holder.writing():
+        assert code_of(lambda: waiter.run("BEGIN IMMEDIATE")) == "home.busy"
 
 
 def test_a_replica_that_cannot_be_created_is_reported(agent_factory: AgentFactory) -> None:
