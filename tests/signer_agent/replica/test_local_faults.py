@@ -126,3 +126,9 @@ def test_a_witness_does_not_cosign_if_another_process_has_just_cosigned_another_
 
     assert code == "log.behind cosigned"
     assert alice.home.cosigned_file.read_bytes() == other.checkpoint()
+
+
+def test_a_damaged_snapshot_does_not_count_as_an_empty_replica(agent_factory: AgentFactory) -> None:
+    agent_factory.synced("dan").replica.database.run("UPDATE snapshot SET data = ?", b"junk")
+
+    assert code_of(agent_factory.open("dan").refresh) == "home.damaged"
