@@ -32,7 +32,7 @@ def test_a_declined_incident_report_is_not_signed(people: CliOrg) -> None:
 def test_a_machine_is_not_asked_to_sign_an_incident_report(people: CliOrg) -> None:
     people.org.release(action="break-glass")
 
-    assert people.refused("ci", f"{REPORT} --yes").code == "statement.not_allowed"
+    assert people.refused("ci", REPORT).code == "statement.not_allowed"
 
 
 def test_a_declined_cancellation_of_a_withheld_request_is_not_saved(people: CliOrg) -> None:
@@ -91,7 +91,7 @@ def test_a_declined_delivery_is_not_signed(people: CliOrg) -> None:
 def test_a_machine_cannot_ask_for_a_delivery(people: CliOrg) -> None:
     people.org.release()
 
-    assert people.refused("ci", "publish widget@1.0 --yes").code == "statement.not_allowed"
+    assert people.refused("ci", "publish widget@1.0").code == "statement.not_allowed"
 
 
 @MANUAL_TARGET
