@@ -15,25 +15,13 @@ from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.statements.notes import Extension, KeyBlock, RequestNotes
+from tests.auditor.forced_entries import count_blocked_key, force_approvals, force_commit
 from tests.auditor.harness import ask, auditable_org, check
 from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import secret
 from tests.harness.publishers import with_targets
-
-
-def force_approvals(org: InMemoryOrg, asked: Request, by: str = "alice carol") -> Request:
-    for label in by.split():
-        org.force(
-            "statement", approval(label, asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
-        )
-    return asked
-
-
-def force_commit(org: InMemoryOrg, asked: Request) -> None:
-    org.force("commit", None, asked)
-    org.force("status", {"head": org.state.witness_state.head})
 
 
 def force_request(org: InMemoryOrg, asked: Request) -> Request:
@@ -49,11 +37,6 @@ def count_late_approval(org: InMemoryOrg) -> None:
     asked = org.approve(org.submit_request(notes=RequestNotes(deadline=org.now + HOUR).to_json()), "alice")
     org.now += 2 * HOUR
     force_commit(org, force_approvals(org, asked, "carol"))
-
-
-def count_blocked_key(org: InMemoryOrg) -> None:
-    org.block("dan", "alice bob")
-    force_commit(org, force_approvals(org, org.submit_request(), "alice dan"))
 
 
 def exceed_quota(org: InMemoryOrg) -> None:

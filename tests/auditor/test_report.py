@@ -13,11 +13,10 @@ from auditor import report
 from quorumseal.frozen import replace
 from quorumseal.rpc.transfer_files import write_transfer_file
 from tests.auditor.exception_history import eventful
+from tests.auditor.forced_entries import count_blocked_key
 from tests.auditor.harness import auditable_org, check, export_for_audit, run
-from tests.auditor.test_coordinator_violations import count_blocked_key
-from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
+from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, OVERFLOWS, VIOLATIONS
 from tests.coordinator.dashboard.injection_strings import HOSTILE
-from tests.coordinator.dashboard.test_in_browser import OVERFLOWS
 from tests.harness.documents import DAY, HOUR, need, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 

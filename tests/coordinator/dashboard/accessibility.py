@@ -13,3 +13,6 @@ VIOLATIONS = """(async () => {
   const found = await axe.run(document, {runOnly, resultTypes: ["violations"]});
   return found.violations.map((violation) => `${violation.id}: ${violation.nodes[0].html}`);
 })()"""
+
+OVERFLOWS = """[document.documentElement, ...document.querySelectorAll(".card")]
+  .some((element) => element.scrollWidth > element.clientWidth)"""

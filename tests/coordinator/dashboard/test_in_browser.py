@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 import pytest
 from playwright.sync_api import Browser, sync_playwright
 
-from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
+from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, OVERFLOWS, VIOLATIONS
 from tests.coordinator.dashboard.browsers import BROWSERS, ChromiumTab, ColorScheme, Tab, open_firefox
 from tests.coordinator.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
@@ -16,8 +16,6 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not CHROMIUM, reason="the pages were not seen in a browser, for lack of chromium"),
 ]
-OVERFLOWS = """[document.documentElement, ...document.querySelectorAll(".card")]
-  .some((element) => element.scrollWidth > element.clientWidth)"""
 
 
 @pytest.fixture(scope="module")
