@@ -72,7 +72,7 @@ def is_confirmed(
         open_page: Opens the diff in a browser. If it is given with ``show_diff``, the prompt offers "b".
     """
     if open_page:
-        choices = f'"d" for {shows}, "b" to browse it, or Enter'
+        choices = '"d" for a diff, "b" to browse, or Enter'
     elif show_diff:
         choices = f'"d" to view {shows}, or press Enter'
     else:

@@ -23,6 +23,8 @@ def test_at_a_terminal_the_demo_prints_what_the_tutorial_and_the_readme_show(tea
         "widget-1.0.0.tgz",
         "widget@1.0.0.quorumseal.json",
         "widget@1.0.0.signatures",
+        "audit-report.html",
+        "review.html",
         "status.json",
         "trust.json",
     }
