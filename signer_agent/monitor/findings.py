@@ -216,7 +216,7 @@ class Judge:
         if bound:
             return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
 
-        # 3. The label "kept" stands in for an approval, but does not override a revocation.
+        # 3. The label "kept" counts as an approval, but does not override a revocation.
         if label is Label.KEPT:
             if item.sha256 in self._revoked_hashes or version_of(item) in self._revoked_versions:
                 return row(Status.INVALID, reason="was revoked or is on hold")
