@@ -12,6 +12,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.outcome_list import is_listed
 from quorumseal.replay.policy_lookup import all_policies
 from quorumseal.replay.receipts import MAX_REQUEST_AGE
 from quorumseal.rules.release_validity import Validity, validity_of
@@ -27,6 +28,8 @@ class Release(Frozen, kw_only=False):
     target: Target
     ceremony: CeremonyState
     validity: Validity
+    is_listed: bool
+    """Whether the release was approved in the current log, or was inherited by it."""
     artifacts: Mapping[str, frozenset[str]]
     """The file names, without directories, that the target's patterns select, by SHA-256."""
 
@@ -40,7 +43,10 @@ class Release(Frozen, kw_only=False):
 
     @property
     def is_dropped(self) -> bool:
-        """Return whether a new log left the release out, so that only shipped.txt can accept its bytes."""
+        """Return whether a new log left the release out, so that only shipped.txt can accept its bytes.
+
+        A revoked release does not count as dropped, because nothing may accept its bytes.
+        """
         return self.validity is Validity.UNLISTED
 
     @property
@@ -71,7 +77,8 @@ class ReleaseReader:
                 continue
 
             validity = validity_of(ceremony, state, history, at=at).condition
-            yield Release(target, ceremony, validity, _file_names_by_hash(target, ceremony))
+            listed = is_listed(ceremony, state.inherited)
+            yield Release(target, ceremony, validity, listed, _file_names_by_hash(target, ceremony))
 
 
 def _file_names_by_hash(target: Target, ceremony: CeremonyState) -> dict[str, frozenset[str]]:
@@ -92,7 +99,7 @@ def active_revocations(
 
 
 def discarded_versions(target: Target, history: LogHistory) -> set[ProductVersion]:
-    """Return the versions of a target's product that lost a decision in a recovery."""
+    """Return the product's versions for which a recovery discarded an approval or a rejection."""
     versions = set()
     for logged in all_policies(history):
         for release in discarded_of(logged.policy):

@@ -117,7 +117,8 @@ class Monitor:
         for target in targets:
             releases += self._releases.releases_for(target, state, history, at=at)
             revocations += active_revocations(target, state, history, at=at)
-            discarded |= discarded_versions(target, history)
+            if target.tags_start_requests:  # Otherwise, every tag is watched anyway.
+                discarded |= discarded_versions(target, history)
 
         return Judge(
             Location.parse(location),

@@ -98,7 +98,7 @@ def _item_fields(row: Row) -> dict[str, object]:
         "served": served,
         "first_seen": row.seen.since,
     }
-    if row.release is None:
+    if row.release is None or row.release.is_dropped:
         return fields | dict.fromkeys(("release", "request", "approved_at", "approvers", "late"))
 
     ceremony = row.release.ceremony

@@ -58,7 +58,7 @@ def prefix_owners(
     products = {target.product for target in targets}
     released_under = defaultdict[str, set[str]](set)
     for release in releases:
-        if not release.is_dropped:  # A dropped release may be a thief's.
+        if release.is_listed:  # A release that a new log left out may be a thief's.
             released_under[release.ceremony.policy.digest].add(release.target.product)
 
     owners = defaultdict[str, set[str]](set)

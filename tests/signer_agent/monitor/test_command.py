@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the options and the JSON output of ``quorumseal monitor``."""
 
+import json
+
 import pytest
 
 from quorumseal.statements.shipped_list import Label
+from tests.harness.in_memory_org import start_log_that_drops_releases
 from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page
 
 
@@ -92,3 +95,13 @@ def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarnes
 def test_incomplete_json_output_has_exit_code_7(world: MonitorHarness) -> None:
     world.start("pypi", "1.0").break_listing(Page(status=500))
     assert "Cannot tell" in world.run("--json", exit_code=7).out
+
+
+def test_the_export_names_no_approvers_for_a_release_that_a_new_log_dropped(world: MonitorHarness) -> None:
+    world.start("git", "1.0")
+    start_log_that_drops_releases(world.org)
+    world.acknowledge(Label.KEPT)
+
+    [item] = json.loads(world.run("--json", exit_code=0).out)["items"]
+
+    assert (item["status"], item["release"], item["approvers"], item["late"]) == ("kept", None, None, None)

@@ -189,10 +189,13 @@ def test_the_tag_of_a_release_is_watched_although_another_product_owns_its_prefi
     world.expect("critical: The tag v2.0 of *approved*")
 
 
-def test_a_dropped_release_gives_its_product_no_prefix(world: MonitorHarness) -> None:
+@pytest.mark.parametrize("is_revoked", [False, True])
+def test_a_dropped_release_gives_its_product_no_prefix(world: MonitorHarness, is_revoked: bool) -> None:
     registry = world.start("git")
-    approve_gadget(world, registry, "0.1")
+    world.approve(registry, "0.1", product="gadget")
     start_log_that_drops_releases(world.org)
+    if is_revoked:
+        world.approve(registry, "0.1", "revoke", product="gadget")
     adopt(world, registry.target(), {"widget": "v", "gadget": "gadget-v"})
     world.approve(registry, "1.0")
     registry.publish("v1.0", "1.0")
