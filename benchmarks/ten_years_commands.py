@@ -108,7 +108,7 @@ def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, r
     compare("approve", approve, 2 * rounds)  # Each hold and each revocation needs its own release.
     compare("hold", lambda org: f"hold {approved[org].pop()} --reason 'It may be faulty.' --yes")
     compare("revoke", lambda org: f"revoke {approved[org].pop()} --reason 'It is faulty.' --yes")
-    compare("policy edit", remove_someone)
+    compare("team remove", remove_someone)
 
 
 def _measure_join(org: GeneratedHistory) -> None:
