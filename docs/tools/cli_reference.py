@@ -100,21 +100,23 @@ def _write_table(rows: Iterable[str]) -> str:
     return "\n".join(["| Argument | Description |", "|---|---|", *rows])
 
 
+def _commands_starting_with(words: Iterable[str]) -> Iterator[str]:
+    for word in words:
+        yield from (command for command in COMMANDS if command.split()[0] == word)
+
+
 def write_page() -> Iterator[str]:
     """Yield the page's paragraphs. The sections are the same as in ``quorumseal --help``."""
     yield _INTRODUCTION
     listed = {word for words in HELP_SECTIONS.values() for word in words}
     others = tuple(word for word in words_after("") if word not in listed)
-    sections = {
-        title: [command for word in words for command in COMMANDS if command.split()[0] == word]
-        for title, words in (HELP_SECTIONS | {"Integrate": others}).items()
-    }
+    sections = HELP_SECTIONS | {"Integrate": others}
     yield "## Shared options"
     yield "The section of each command says which of these options the command accepts."
     yield _write_table(_shared_rows())
-    for title, commands in sections.items():
+    for title, words in sections.items():
         yield f"## {title}"
-        for command in commands:
+        for command in _commands_starting_with(words):
             yield from _write_command(command)
 
 

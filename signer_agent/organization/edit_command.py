@@ -82,8 +82,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 def add_revocation_options(parser: ArgumentParser) -> None:
     """Add the options that revoke or unblock keys, which ``team remove`` has too."""
     add = parser.add_argument
-    about = "revoke a signer's current and former everyday keys, or a key by its fingerprint, "
-    about += "and any keys that were exposed with them"
+    about = (
+        "revoke a signer's current and former everyday keys, or a key by its fingerprint, "
+        "which can also revoke its owner's agent key and earlier keys"
+    )
     add("--revoke-key", action="append", default=[], type=read_fingerprint, metavar="NAME", help=about)
     about = "unblock the keys of a signer, or one key by its fingerprint"
     add("--unblock", action="append", default=[], type=read_fingerprint, metavar="NAME", help=about)
