@@ -211,7 +211,7 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
     served = {row.seen.item.name for row in rows if row.seen.is_served}
     by_name = defaultdict[str, list[Row]](list)
     for row in rows:
-        if row.is_acceptable or row.is_held:
+        if row.is_wanted:
             by_name[row.seen.item.name].append(row)
 
     # Old findings and a flood of new names must not push a moved tag off a screen or a notification.

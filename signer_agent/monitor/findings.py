@@ -67,6 +67,8 @@ class Row(Frozen, kw_only=False):
     reason: str = ""
     is_late: bool = False
     """Whether the item was served before its first approval, allowing for clock differences."""
+    is_kept: bool = False
+    """Whether the item relies on the label ``kept``, even if a revocation or a hold overrides that label."""
 
     @property
     def is_acceptable(self) -> bool:
@@ -75,6 +77,15 @@ class Row(Frozen, kw_only=False):
     @property
     def is_held(self) -> bool:
         return self.release is not None and self.release.validity is Validity.HELD
+
+    @property
+    def is_wanted(self) -> bool:
+        """Return whether it would be an attack to steer users away from this item.
+
+        A hold changes nothing here, because one stolen laptop may be enough to put a release on hold. Nor
+        does a revocation that merely names a kept item's bytes, because it may be another product's.
+        """
+        return self.status is Status.APPROVED or self.is_held or self.is_kept
 
 
 class Finding(Frozen, kw_only=False):
@@ -260,11 +271,7 @@ class Judge:
 
         # 3. The label "kept" counts as an approval, but does not override a revocation.
         if label is Label.KEPT:
-            if self._is_revoked(item):
-                return row(Status.INVALID, reason="was revoked or is on hold")
-            # A dropped release still tells the item's age, which reveals a rollback of its tag.
-            dropped = self._bound_releases(item, self._dropped_by_hash)
-            return row(Status.KEPT, dropped[0] if dropped else None)
+            return self._judge_kept(seen)
 
         # 4. Anything else is unapproved, unless it is too early to say.
         if self._awaits_download(seen):
@@ -273,6 +280,14 @@ class Judge:
         if is_new_name and self._may_start_request(item):
             return row(Status.IGNORED)
         return row(Status.UNAPPROVED, reason=self._explain_unapproved(item, is_new_name=is_new_name))
+
+    def _judge_kept(self, seen: Sighting) -> Row:
+        # A dropped release still tells the item's age, which reveals a rollback of its tag.
+        dropped = self._bound_releases(seen.item, self._dropped_by_hash)
+        row = Row(self.location, seen, Status.KEPT, dropped[0] if dropped else None, is_kept=True)
+        if self._is_revoked(seen.item):
+            return replace(row, status=Status.INVALID, reason="was revoked or is on hold")
+        return row
 
     def _bound_releases(self, item: Item, by_hash: _ReleasesByHash) -> list[Release]:
         """Return the releases, valid or not, that have an item's bytes and fit its name."""
@@ -371,7 +386,7 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
 def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[Severity, str] | None:
     """Return the severity and the end of a sentence about an item.
 
-    ``same_name`` has the acceptable and held rows with this name, and ``served`` has all served names.
+    ``same_name`` has the wanted rows with this name, and ``served`` has all served names.
     """
     seen = row.seen
     item = row.seen.item
@@ -413,10 +428,11 @@ def _describe_rollback(row: Row, same_name: Sequence[Row]) -> str | None:
     if not newer:
         return None
 
-    # A hold does not excuse a rollback, because one stolen laptop may be enough to put a release on hold.
     text = "was moved back to an earlier release."
     if all(other.is_held for other in newer):
         text += " The later release is on hold, but is not revoked."
+    elif all(other.is_kept for other in newer):
+        text += " The later one is still listed as kept in shipped.txt."
     return text
 
 
@@ -441,7 +457,7 @@ def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
             continue
 
         chosen = max(served, key=lambda row: (not row.seen.item.is_withdrawn, _numbers_of(row)))
-        had_good = any(row.is_acceptable or row.is_held for row in in_range if row is not chosen)
+        had_good = any(row.is_wanted for row in in_range if row is not chosen)
         if had_good and chosen.status is Status.INVALID and chosen.seen.item.is_withdrawn:
             yield chosen
 
@@ -451,22 +467,28 @@ def _numbers_of(row: Row) -> list[int]:
 
 
 def _is_newer(other: Row, row: Row) -> bool:
-    """Return whether a tag once pointed to something newer than ``row``.
+    """Return whether ``other``, which a tag once pointed to, is newer than ``row``."""
+    if _supersedes(other.release, row.release):
+        return True
+    if _supersedes(row.release, other.release):
+        return False
 
-    A newer release was approved later and does not have a lower version number. Requiring both keeps a
-    backport or a ratification from looking like a rollback.
-    """
-    if other.status is Status.KEPT and row.status is Status.KEPT:
+    # The releases do not tell the order, so a kept item counts as older than any approved one.
+    if row.is_kept and other.is_kept:
         return other.seen.since > row.seen.since
+    return row.is_kept
 
-    theirs = other.release
-    ours = row.release
-    # An item without a release counts as older than every release.
-    if ours is None or theirs is None:
-        return theirs is not None
 
-    is_later = theirs.approved_at > ours.approved_at and theirs.version != ours.version
-    return is_later and _version_numbers(theirs.version) >= _version_numbers(ours.version)
+def _supersedes(release: Release | None, other: Release | None) -> bool:
+    """Return whether a release was approved after another version, and does not have a lower number.
+
+    Requiring both keeps a backport or a ratification from looking like a rollback.
+    """
+    if release is None or other is None:
+        return False
+
+    is_later = release.approved_at > other.approved_at and release.version != other.version
+    return is_later and _version_numbers(release.version) >= _version_numbers(other.version)
 
 
 def _version_numbers(version: str) -> list[int]:

@@ -2,7 +2,8 @@
 """Decides which version a Git tag states, and which products it belongs to.
 
 A tag belongs to the owners of its longest prefix, or to all products if it has no prefix. Only their releases
-and revocations apply to it, so the quorum of another product can neither move the tag nor hide it.
+apply to it, so the quorum of another product cannot move the tag. A revocation of the tag's version counts
+only if it is an owner's, but any product's revocation of its commit overrides the label ``kept``.
 
 A product keeps its prefixes when the policy changes, because users still install the earlier tags.
 """

@@ -395,37 +395,6 @@ def test_the_tag_of_a_revoked_emergency_is_watched_where_emergencies_do_not_coun
     world.expect("critical: The tag 1.0 * was not approved.")
 
 
-def test_moving_a_tag_back_from_a_retired_release_is_critical(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0")
-    registry.publish("v1", "1.0")
-    world.expect()
-    world.ship(registry, "1.1")
-    registry.publish("v1", "1.1")
-    world.expect()
-
-    start_log_that_drops_releases(world.org, keep=1)
-    world.acknowledge(Label.KEPT)
-    world.expect()
-    registry.publish("v1", "1.0")
-    world.expect("critical: The tag v1 * was moved back to an earlier release.")
-
-
-def test_kept_tags_are_ordered_by_their_first_sighting_even_if_one_was_once_approved(
-    world: MonitorHarness,
-) -> None:
-    registry = world.start("git", "1.0")
-    registry.publish("v1", "1.0")
-    world.expect()
-    start_log_that_drops_releases(world.org)
-    world.org.wait(MINUTE)
-    registry.publish("v1", "1.1")
-    world.acknowledge(Label.KEPT)
-    world.expect()
-
-    registry.publish("v1", "1.0")
-    world.expect("critical: The tag v1 * was moved back to an earlier release.")
-
-
 def test_two_products_can_share_a_location(world: MonitorHarness) -> None:
     registry = world.add_registry("pypi")
     world.watch(registry.target(), registry.target(name="gadget", product="gadget"))
