@@ -67,8 +67,8 @@ class Row(Frozen, kw_only=False):
     reason: str = ""
     is_late: bool = False
     """Whether the item was served before its first approval, allowing for clock differences."""
-    is_kept: bool = False
-    """Whether the item relies on the label ``kept``, even if a revocation or a hold overrides that label."""
+    relies_on_label: bool = False
+    """Whether the item is judged by its label ``kept``. A hold or a revocation can still make it invalid."""
 
     @property
     def is_acceptable(self) -> bool:
@@ -82,10 +82,10 @@ class Row(Frozen, kw_only=False):
     def is_wanted(self) -> bool:
         """Return whether it would be an attack to steer users away from this item.
 
-        A hold changes nothing here, because one stolen laptop may be enough to put a release on hold. Nor
-        does a revocation that merely names a kept item's bytes, because it may be another product's.
+        A hold changes nothing here, because one stolen laptop may be enough to put a release on hold. An
+        item that was never approved stays wanted until it is relabeled, because any product can revoke it.
         """
-        return self.status is Status.APPROVED or self.is_held or self.is_kept
+        return self.status is Status.APPROVED or self.is_held or self.relies_on_label
 
 
 class Finding(Frozen, kw_only=False):
@@ -253,13 +253,14 @@ class Judge:
         item = seen.item
         label = self._shipped.get((self.location.text, *item.key))
         bound = self._bound_releases(item, self._by_hash)
+        dropped = self._bound_releases(item, self._dropped_by_hash)
         is_late = _was_served_before_approval(seen, bound)
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             return Row(self.location, seen, status, release, reason, is_late)
 
         # 1. The label "bad" overrides any approval.
-        if label is Label.BAD or self._is_bad_under_another_name(item, bound):
+        if label is Label.BAD or self._is_bad_under_another_name(item, bound + dropped):
             return row(Status.INVALID, reason="is listed as bad")
 
         # 2. An item that belongs to releases needs one of them to be valid.
@@ -271,7 +272,7 @@ class Judge:
 
         # 3. The label "kept" counts as an approval, but does not override a revocation.
         if label is Label.KEPT:
-            return self._judge_kept(seen)
+            return self._judge_kept(seen, dropped)
 
         # 4. Anything else is unapproved, unless it is too early to say.
         if self._awaits_download(seen):
@@ -281,10 +282,9 @@ class Judge:
             return row(Status.IGNORED)
         return row(Status.UNAPPROVED, reason=self._explain_unapproved(item, is_new_name=is_new_name))
 
-    def _judge_kept(self, seen: Sighting) -> Row:
+    def _judge_kept(self, seen: Sighting, dropped: Sequence[Release]) -> Row:
         # A dropped release still tells the item's age, which reveals a rollback of its tag.
-        dropped = self._bound_releases(seen.item, self._dropped_by_hash)
-        row = Row(self.location, seen, Status.KEPT, dropped[0] if dropped else None, is_kept=True)
+        row = Row(self.location, seen, Status.KEPT, dropped[0] if dropped else None, relies_on_label=True)
         if self._is_revoked(seen.item):
             return replace(row, status=Status.INVALID, reason="was revoked or is on hold")
         return row
@@ -431,7 +431,7 @@ def _describe_rollback(row: Row, same_name: Sequence[Row]) -> str | None:
     text = "was moved back to an earlier release."
     if all(other.is_held for other in newer):
         text += " The later release is on hold, but is not revoked."
-    elif all(other.is_kept for other in newer):
+    elif all(other.relies_on_label for other in newer):
         text += " The later one is still listed as kept in shipped.txt."
     return text
 
@@ -466,29 +466,23 @@ def _numbers_of(row: Row) -> list[int]:
     return _version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
 
 
-def _is_newer(other: Row, row: Row) -> bool:
-    """Return whether ``other``, which a tag once pointed to, is newer than ``row``."""
-    if _supersedes(other.release, row.release):
-        return True
-    if _supersedes(row.release, other.release):
-        return False
-
-    # The releases do not tell the order, so a kept item counts as older than any approved one.
-    if row.is_kept and other.is_kept:
-        return other.seen.since > row.seen.since
-    return row.is_kept
+def _is_newer(former: Row, current: Row) -> bool:
+    """Return whether what a tag once pointed to is newer than what it points to now."""
+    if former.release and current.release:
+        return _is_newer_release(former.release, current.release)
+    if former.relies_on_label and current.relies_on_label:
+        return former.seen.since > current.seen.since
+    # An item that has no release counts as older than an approved one.
+    return current.relies_on_label
 
 
-def _supersedes(release: Release | None, other: Release | None) -> bool:
-    """Return whether a release was approved after another version, and does not have a lower number.
+def _is_newer_release(former: Release, current: Release) -> bool:
+    """Return whether a tag's former release was approved later, and does not have a lower version number.
 
     Requiring both keeps a backport or a ratification from looking like a rollback.
     """
-    if release is None or other is None:
-        return False
-
-    is_later = release.approved_at > other.approved_at and release.version != other.version
-    return is_later and _version_numbers(release.version) >= _version_numbers(other.version)
+    is_later = former.approved_at > current.approved_at and former.version != current.version
+    return is_later and _version_numbers(former.version) >= _version_numbers(current.version)
 
 
 def _version_numbers(version: str) -> list[int]:

@@ -269,10 +269,13 @@ class MonitorHarness:
         registry.publish(version)
         return self.approve(registry, version, action, **changes)
 
-    def acknowledge(self, label: Label, status: Status = Status.UNAPPROVED) -> None:
-        """Adopt a policy whose ``shipped.txt`` adds all items that have this status."""
+    def acknowledge(self, label: Label, status: Status = Status.UNAPPROVED, *, name: str = "") -> None:
+        """Adopt a policy whose ``shipped.txt`` adds the items that have this status, and this name if any."""
         report = self.check()
-        new = {(row.location.text, *row.seen.item.key): label for row in report.rows if row.status is status}
+        rows = [row for row in report.rows if row.status is status]
+        if name:
+            rows = [row for row in rows if row.seen.item.name == name]
+        new = {(row.location.text, *row.seen.item.key): label for row in rows}
         data = write_shipped({**(report.shipped or {}), **new})
         self.storage[digest_of(data)] = data
         self.org.change(notes=replace(self.org.settings, shipped=digest_of(data)).to_json())

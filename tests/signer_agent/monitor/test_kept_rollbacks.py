@@ -66,14 +66,28 @@ def test_the_label_bad_excuses_a_rollback_but_another_products_revocation_does_n
     world.expect()
 
 
-def test_a_retired_backport_is_older_than_a_valid_release(world: MonitorHarness) -> None:
-    registry = ship_as_latest(world, "2.0", "1.9")
-    registry.publish("latest", "2.0")
-    retire(world, keep=1)
-
+def test_a_tag_may_return_from_a_backport_to_a_retired_release(world: MonitorHarness) -> None:
+    registry = ship_as_latest(world, "2.0")
+    retire(world)
+    world.ship(registry, "1.9")
     registry.publish("latest", "1.9")
+    world.expect()
 
-    world.expect(ROLLBACK)
+    registry.publish("latest", "2.0")
+
+    world.expect()
+
+
+def test_a_retired_version_that_is_listed_as_bad_is_bad_under_every_tag(world: MonitorHarness) -> None:
+    registry = ship_as_latest(world, "1.0", "1.1")
+    retire(world)
+    world.acknowledge(Label.BAD, Status.KEPT, name="1.1")
+    del registry.builds["1.1"]
+    world.expect("critical: The tag latest * is listed as bad, but is still served.")
+
+    registry.publish("latest", "1.0")
+
+    world.expect()
 
 
 def test_retired_releases_keep_their_order_after_the_ledger_is_lost(world: MonitorHarness) -> None:
