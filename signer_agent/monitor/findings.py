@@ -68,7 +68,7 @@ class Row(Frozen, kw_only=False):
     is_late: bool = False
     """Whether the item was served before its first approval, allowing for clock differences."""
     relies_on_label: bool = False
-    """Whether the item is judged by its label ``kept``. A hold or a revocation can still make it invalid."""
+    """Whether the item is judged by its label ``kept``. Such an item can still be invalid."""
 
     @property
     def is_acceptable(self) -> bool:
@@ -83,7 +83,8 @@ class Row(Frozen, kw_only=False):
         """Return whether it would be an attack to steer users away from this item.
 
         A hold changes nothing here, because one stolen laptop may be enough to put a release on hold. An
-        item that was never approved stays wanted until it is relabeled, because any product can revoke it.
+        item that relies on its label is wanted even while it is invalid, because an attacker can bring that
+        about with another product's revocation, or with an extra tag that then gets listed as bad.
         """
         return self.status is Status.APPROVED or self.is_held or self.relies_on_label
 
@@ -253,14 +254,13 @@ class Judge:
         item = seen.item
         label = self._shipped.get((self.location.text, *item.key))
         bound = self._bound_releases(item, self._by_hash)
-        dropped = self._bound_releases(item, self._dropped_by_hash)
         is_late = _was_served_before_approval(seen, bound)
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             return Row(self.location, seen, status, release, reason, is_late)
 
         # 1. The label "bad" overrides any approval.
-        if label is Label.BAD or self._is_bad_under_another_name(item, bound + dropped):
+        if label is Label.BAD or self._is_bad_under_another_name(item, bound):
             return row(Status.INVALID, reason="is listed as bad")
 
         # 2. An item that belongs to releases needs one of them to be valid.
@@ -272,7 +272,7 @@ class Judge:
 
         # 3. The label "kept" counts as an approval, but does not override a revocation.
         if label is Label.KEPT:
-            return self._judge_kept(seen, dropped)
+            return self._judge_kept(seen)
 
         # 4. Anything else is unapproved, unless it is too early to say.
         if self._awaits_download(seen):
@@ -282,11 +282,14 @@ class Judge:
             return row(Status.IGNORED)
         return row(Status.UNAPPROVED, reason=self._explain_unapproved(item, is_new_name=is_new_name))
 
-    def _judge_kept(self, seen: Sighting, dropped: Sequence[Release]) -> Row:
+    def _judge_kept(self, seen: Sighting) -> Row:
         # A dropped release still tells the item's age, which reveals a rollback of its tag.
+        dropped = self._bound_releases(seen.item, self._dropped_by_hash)
         row = Row(self.location, seen, Status.KEPT, dropped[0] if dropped else None, relies_on_label=True)
         if self._is_revoked(seen.item):
             return replace(row, status=Status.INVALID, reason="was revoked or is on hold")
+        if self._is_bad_under_another_name(seen.item, dropped):
+            return replace(row, status=Status.INVALID, reason="has conflicting labels in shipped.txt")
         return row
 
     def _bound_releases(self, item: Item, by_hash: _ReleasesByHash) -> list[Release]:

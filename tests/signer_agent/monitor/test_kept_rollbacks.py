@@ -78,16 +78,28 @@ def test_a_tag_may_return_from_a_backport_to_a_retired_release(world: MonitorHar
     world.expect()
 
 
-def test_a_retired_version_that_is_listed_as_bad_is_bad_under_every_tag(world: MonitorHarness) -> None:
+def test_a_kept_tag_cannot_stay_on_a_retired_version_that_is_listed_as_bad(world: MonitorHarness) -> None:
     registry = ship_as_latest(world, "1.0", "1.1")
     retire(world)
     world.acknowledge(Label.BAD, Status.KEPT, name="1.1")
     del registry.builds["1.1"]
-    world.expect("critical: The tag latest * is listed as bad, but is still served.")
+    world.expect("critical: The tag latest * has conflicting labels in shipped.txt, but is still served.")
 
+    world.acknowledge(Label.BAD, Status.INVALID, name="latest")
     registry.publish("latest", "1.0")
 
     world.expect()
+
+
+def test_an_attackers_extra_tag_that_is_listed_as_bad_excuses_no_rollback(world: MonitorHarness) -> None:
+    registry = ship_as_latest(world, "1.0", "1.1")
+    retire(world)
+    registry.publish("v1", "1.1")
+    world.acknowledge(Label.BAD)
+
+    registry.builds = {"1.0": "1.0", "latest": "1.0"}
+
+    world.expect(STILL_KEPT)
 
 
 def test_retired_releases_keep_their_order_after_the_ledger_is_lost(world: MonitorHarness) -> None:
