@@ -259,20 +259,20 @@ class Judge:
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             return Row(self.location, seen, status, release, reason, is_late)
 
-        # 1. The label "bad" overrides any approval.
+        # 1. The label "kept" stands in for a missing approval.
+        if label is Label.KEPT and not bound:
+            return self._judge_kept(seen)
+
+        # 2. The label "bad" overrides any approval.
         if label is Label.BAD or self._is_bad_under_another_name(item, bound):
             return row(Status.INVALID, reason="is listed as bad")
 
-        # 2. An item that belongs to releases needs one of them to be valid.
+        # 3. An item that belongs to releases needs one of them to be valid.
         for release in bound:
             if release.is_valid:
                 return row(Status.APPROVED, release)
         if bound:
             return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
-
-        # 3. The label "kept" counts as an approval, but does not override a revocation.
-        if label is Label.KEPT:
-            return self._judge_kept(seen)
 
         # 4. Anything else is unapproved, unless it is too early to say.
         if self._awaits_download(seen):

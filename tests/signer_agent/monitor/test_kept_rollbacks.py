@@ -102,6 +102,19 @@ def test_an_attackers_extra_tag_that_is_listed_as_bad_excuses_no_rollback(world:
     world.expect(STILL_KEPT)
 
 
+def test_a_bad_tag_excuses_no_rollback_of_a_kept_branch_with_the_same_name(world: MonitorHarness) -> None:
+    registry = world.start("git")
+    for build in "1.0", "1.1":
+        registry.publish("refs/heads/v1", build)
+        world.acknowledge(Label.KEPT)
+    registry.publish("v1", "1.1")
+    world.acknowledge(Label.BAD)
+
+    registry.builds = {"refs/heads/v1": "1.0"}
+
+    world.expect("critical: The branch v1 * was moved back * is still listed as kept in shipped.txt.")
+
+
 def test_retired_releases_keep_their_order_after_the_ledger_is_lost(world: MonitorHarness) -> None:
     registry = ship_as_latest(world, "1.0", "1.1")
     retire(world)
