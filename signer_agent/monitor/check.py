@@ -209,15 +209,16 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
             yield _exposed_version_finding(row)
 
     served = {row.seen.item.name for row in rows if row.seen.is_served}
-    by_name = defaultdict[str, list[Row]](list)
+    # A Git branch and a tag with the same name share one history, because either can stand in for the other.
+    by_tag = defaultdict[str, list[Row]](list)
     for row in rows:
         if row.is_wanted:
-            by_name[row.seen.item.name].append(row)
+            by_tag[row.seen.item.tag].append(row)
 
     # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
     least_urgent_first = sorted(rows, key=lambda row: row.reason != NOT_APPROVED)
     for row in reversed(least_urgent_first):
-        if problem := find_problem(row, by_name[row.seen.item.name], served):
+        if problem := find_problem(row, by_tag[row.seen.item.tag], served):
             severity, predicate = problem
             yield Finding(
                 severity,

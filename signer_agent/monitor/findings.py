@@ -386,10 +386,10 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
 
 
-def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[Severity, str] | None:
+def find_problem(row: Row, same_tag: Sequence[Row], served: set[str]) -> tuple[Severity, str] | None:
     """Return the severity and the end of a sentence about an item.
 
-    ``same_name`` has the wanted rows with this name, and ``served`` has all served names.
+    ``same_tag`` has the wanted rows with this tag, and ``served`` has all served names.
     """
     seen = row.seen
     item = row.seen.item
@@ -402,7 +402,7 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
     if not row.is_acceptable:
         return None
 
-    if rollback := _describe_rollback(row, same_name):
+    if rollback := _describe_rollback(row, same_tag):
         return Severity.CRITICAL, rollback
 
     has_disappeared = seen.was_available and not is_available
@@ -423,11 +423,11 @@ def _describe_unapproved(row: Row) -> str:
     return f"{row.reason}. That content is no longer served."
 
 
-def _describe_rollback(row: Row, same_name: Sequence[Row]) -> str | None:
+def _describe_rollback(row: Row, same_tag: Sequence[Row]) -> str | None:
     """Return the end of a sentence about a served tag, if it once pointed to something newer."""
     if not row.seen.item.tag or not row.seen.is_served:
         return None
-    newer = [other for other in same_name if _is_newer(other, row)]
+    newer = [other for other in same_tag if _is_newer(other, row)]
     if not newer:
         return None
 
