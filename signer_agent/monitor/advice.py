@@ -27,6 +27,8 @@ def advise(row: Row) -> str:
 
 
 def _remedy(row: Row) -> str:
+    if row.location.kind == "git" and row.seen.item.problem:
+        return "Remove it, because Git can mistake it for another reference or a commit."
     if row.seen.item.is_branch:
         return "Restore the branch to a valid release, or remove it."
     if row.seen.item.tag:

@@ -147,7 +147,7 @@ class Judge:
                 continue
             self._listed_names.add(name)
             if label is Label.KEPT:
-                self._kept_names.add(name)
+                self._kept_names.add(name.removeprefix("branch "))
             else:
                 self._bad_names[fingerprint].append(name)
 
@@ -209,7 +209,7 @@ class Judge:
         for item in listing.items:
             version = parse_tag(item.tag, self._prefix_owners).version
             can_pass_as_tag = item.tag in tags or re.fullmatch(r"v?\d+(\.\d+)*", version)
-            if can_pass_as_tag or not item.is_branch:
+            if can_pass_as_tag or item.problem or not item.is_branch:
                 items.append(item)
         return replace(listing, items=tuple(items))
 
@@ -310,6 +310,8 @@ class Judge:
 
     def _may_start_request(self, item: Item) -> bool:
         """Return whether an item is a tag that may be pushed before its release is approved."""
+        if item.problem or item.tag in self._kept_names:
+            return False
         is_tag = item.name == item.tag
         return self._tags_start_requests and is_tag and not self.names_a_release(item)
 
@@ -372,17 +374,17 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     """
     item = row.seen.item
     name = item.tag if 0 < len(item.tag) <= len(item.name) else item.name  # A long name has been shortened.
-    if for_message and not _PLAIN_NAME.fullmatch(name):
-        return f"An item at {row.location}"
-
     if item.is_branch:
-        kind = "branch"
+        kind, _, name = item.name.partition(" ")  # The name starts with "branch" or "reference".
     elif item.tag:
         kind = "tag"
     elif item.name == item.version:
         kind = "version"
     else:
         kind = "file"
+
+    if for_message and not _PLAIN_NAME.fullmatch(name):
+        return f"An item at {row.location}"
     return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
 
 
@@ -427,7 +429,7 @@ def _describe_rollback(row: Row, same_tag: Sequence[Row]) -> str | None:
     """Return the end of a sentence about a served tag, if it once pointed to something newer."""
     if not row.seen.item.tag or not row.seen.is_served:
         return None
-    newer = [other for other in same_tag if _is_newer(other, row)]
+    newer = [other for other in same_tag if _displaces(row.seen, other.seen) and _is_newer(other, row)]
     if not newer:
         return None
 
@@ -467,6 +469,16 @@ def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
 
 def _numbers_of(row: Row) -> list[int]:
     return _version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
+
+
+def _displaces(current: Sighting, other: Sighting) -> bool:
+    """Return whether users who ask for a tag can get ``current`` in place of ``other``."""
+    if current.item.fingerprint == other.item.fingerprint:
+        return False
+    if current.item.name == other.item.name:
+        return True
+    # A Git branch that came and went leaves no lasting finding for a tag that never moved.
+    return other.is_served or other.since < current.since
 
 
 def _is_newer(former: Row, current: Row) -> bool:

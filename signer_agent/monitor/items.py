@@ -47,7 +47,7 @@ class Item(Frozen, kw_only=True):
     tag: str = ""
     """The name of the tag, if the item is one. Unlike other items, a tag can legitimately move."""
     is_branch: bool = False
-    """Whether the item is a Git branch, which installers accept in place of a tag."""
+    """Whether the item is a Git branch, or another reference that installers accept in place of a tag."""
     is_dist_tag: bool = False
     """Whether the item is an npm dist-tag, whose removal is normal."""
     is_withdrawn: bool = False

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lists the items at a location. A location that cannot be read has an error, and never looks empty."""
 
-import hashlib
 import json
 import re
 import time
@@ -18,6 +17,7 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import MANIFEST_TYPES, Allowlist, Repository
 from quorumseal.system.http_client import HttpRequestError, HttpResponse, HttpUrl
 from signer_agent.monitor.fetcher import Fetcher
+from signer_agent.monitor.git_references import read_references
 from signer_agent.monitor.items import CannotTellError, Item, Listing, Location, fingerprint_of
 from signer_agent.monitor.npm import read_packument
 
@@ -27,9 +27,6 @@ _CONTROL: Final = re.compile(r"[\0-\x1f\x7f\ud800-\udfff]")
 """Matches what no registry allows in a name. Git allows other control characters, so those are escaped."""
 _DIGEST: Final = re.compile("[0-9a-f]{40,64}")
 _SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
-_GIT_REF: Final = re.compile(
-    r"^(?:0000)?[0-9a-f]{4}([0-9a-f]{40,64}) refs/(tags|heads)/([^\0\n]+)", re.MULTILINE
-)
 _Get = Callable[[str, str], HttpResponse]
 
 
@@ -72,7 +69,8 @@ def _with_plain_name(item: Item) -> Item:
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
 
-    prefix = "branch " if item.is_branch else ""
+    kind, _, _ = item.name.partition(" ")
+    prefix = f"{kind} " if item.is_branch else ""
     escaped = ascii(item.name.removeprefix(prefix))
     return replace(item, name=f"{prefix}{escaped[:100]} {fingerprint_of(item.name)}")
 
@@ -146,16 +144,7 @@ def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
     if not (text.startswith("001e# service=git-upload-pack\n") and text.endswith("0000")):
         raise CannotTellError("the response is not a list of Git references")
 
-    # An annotated tag is followed by its commit, which has the same name with a suffix.
-    commits = {(kind, name.removesuffix("^{}")): commit for commit, kind, name in _GIT_REF.findall(text)}
-
-    # Tags go first, so that a flood of branches cannot push them past the limit on items.
-    for kind, tag in sorted(commits, key=lambda reference: reference[0] != "tags"):
-        commit = commits[kind, tag]
-        sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
-        is_branch = kind == "heads"
-        name = f"branch {tag}" if is_branch else tag
-        yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag, is_branch=is_branch)
+    yield from read_references(text)
 
 
 _READERS: Final = {"npm": _read_npm, "pypi": _read_pypi, "git": _read_git}

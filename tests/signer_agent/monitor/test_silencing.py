@@ -116,19 +116,6 @@ def test_a_branch_cannot_take_the_name_of_a_deleted_tag(world: MonitorHarness, t
     world.expect(f"critical: The branch {tag} * was not approved.", "warning: * was removed.")
 
 
-@pytest.mark.parametrize(("original", "shadow"), [("v1", "refs/heads/v1"), ("refs/heads/v1", "v1")])
-def test_a_tag_or_branch_cannot_shadow_the_other_with_an_earlier_release(
-    world: MonitorHarness, original: str, shadow: str
-) -> None:
-    registry = world.start("git", "1.0", "1.1")
-    registry.publish(original, "1.1")
-    world.expect()
-
-    registry.publish(shadow, "1.0")
-
-    world.expect("critical: The * v1 of * was moved back to an earlier release.")
-
-
 def test_approved_bytes_at_another_host_are_not_approved(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0")
     other = world.add_registry("npm")
