@@ -215,8 +215,10 @@ def miss_an_extended_deadline(quarter: Quarter) -> None:
     quarter.advance_to(4, "Friday")
     too_late = quarter.run("carol", approve, exit_code=3)
     assert "[ceremony.expired]" in too_late.text
-    expired = quarter.run("carol", suggested(too_late, "show"))
-    assert "rerun the CI job" in expired.text
+    # The advice appears once the coordinator has logged the expiry, which it does a second after it starts.
+    show = suggested(too_late, "show")
+    eventually(lambda: "rerun the CI job" in quarter.run("carol", show).text, "the advice to rerun the job")
+    expired = quarter.run("carol", show)
     quarter.push("alice", "1.2")
     requested = quarter.run("carol", suggested(expired, "show"))
     assert "Approvals (0 of 3)" in requested.text
