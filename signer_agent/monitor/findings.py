@@ -200,8 +200,9 @@ class Judge:
         A reference such as ``acme/widget@v1`` accepts a branch as well as a tag. An attacker could therefore
         delete a tag and push a branch with its name, so former good tags count too.
         """
-        tags = self._kept_names | {item.name for item in listing.items}
-        tags |= {seen.item.name for seen in known.values() if self.has_approved(seen.item.sha256)}
+        once_approved = [seen.item for seen in known.values() if self.has_approved(seen.item.sha256)]
+        tags = {item.tag for item in (*listing.items, *once_approved) if not item.is_branch}
+        tags |= self._kept_names
         prefixes = {"", "v", *self._prefix_owners}
         tags |= {f"{prefix}{version}" for version in self._versions for prefix in prefixes}
 
@@ -429,7 +430,7 @@ def _describe_rollback(row: Row, same_tag: Sequence[Row]) -> str | None:
     """Return the end of a sentence about a served tag, if it once pointed to something newer."""
     if not row.seen.item.tag or not row.seen.is_served:
         return None
-    newer = [other for other in same_tag if _displaces(row.seen, other.seen) and _is_newer(other, row)]
+    newer = [other for other in same_tag if _displaces(row, other.seen.item) and _is_newer(other, row)]
     if not newer:
         return None
 
@@ -471,14 +472,14 @@ def _numbers_of(row: Row) -> list[int]:
     return _version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
 
 
-def _displaces(current: Sighting, other: Sighting) -> bool:
-    """Return whether users who ask for a tag can get ``current`` in place of ``other``."""
-    if current.item.fingerprint == other.item.fingerprint:
+def _displaces(row: Row, other: Item) -> bool:
+    """Return whether a row takes the place of another item that has the same tag."""
+    item = row.seen.item
+    if item.fingerprint == other.fingerprint:
         return False
-    if current.item.name == other.item.name:
-        return True
-    # A Git branch that came and went leaves no lasting finding for a tag that never moved.
-    return other.is_served or other.since < current.since
+    # The Git tag 1.0 belongs on release 1.0, even if a branch 1.0 has moved on to 1.0.1.
+    is_own_tag = not item.is_branch and row.release is not None and item.tag.endswith(row.release.version)
+    return not (is_own_tag and other.is_branch)
 
 
 def _is_newer(former: Row, current: Row) -> bool:

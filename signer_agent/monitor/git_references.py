@@ -15,8 +15,15 @@ from signer_agent.monitor.items import Item
 _LINE: Final = re.compile(r"^(?:0000)?[0-9a-f]{4}([0-9a-f]{40,64}) (refs/[^\0\n]+)", re.MULTILINE)
 _MADE_BY_FORGE: Final = re.compile(r"refs/(pull|pull-requests|merge-requests|pipelines|changes)/\d+(/.*)?")
 """A forge makes these for each pull request or build, so they could exceed the limit on items."""
-_MISLEADING_NAME: Final = re.compile(r"(refs|tags|heads)/.*|[0-9a-fA-F]{40,64}")
-"""Installers can resolve another reference's full name, or a commit ID, to a reference with such a name."""
+_MISLEADING_NAME: Final = re.compile(
+    r"""
+    HEAD | (refs|tags|heads)/.*  # This is also the name of another reference.
+    | [0-9a-fA-F]{40,64}         # This is also a commit ID.
+    | .*[\s\ufeff\ufffd].*       # npm cuts a name at Unicode spaces, and reads invalid bytes as U+FFFD.
+    """,
+    re.VERBOSE,
+)
+"""Even a name that nobody asks for can mislead, because npm clones a commit by any name that points to it."""
 
 
 def read_references(text: str) -> Iterator[Item]:

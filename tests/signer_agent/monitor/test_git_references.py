@@ -72,15 +72,46 @@ def test_a_tag_with_the_name_of_a_kept_branch_is_not_taken_for_a_request(world: 
     world.expect("critical: The tag v1 of * was not approved.")
 
 
-def test_a_tag_that_lags_behind_a_branch_is_critical_until_the_branch_is_gone(world: MonitorHarness) -> None:
+def test_the_tag_of_a_release_may_lag_behind_a_maintenance_branch(world: MonitorHarness) -> None:
     registry = world.start("git", "1.0", "1.0.1")
-    world.expect()
+
     registry.publish("refs/heads/1.0", "1.0.1")
-    world.expect("critical: The tag 1.0 of * was moved back to an earlier release.")
 
-    del registry.builds["refs/heads/1.0"]
+    world.expect()
 
-    world.expect("warning: The branch 1.0 of * was removed.")
+
+def test_a_branch_that_was_planted_earlier_cannot_replace_a_newer_tag(world: MonitorHarness) -> None:
+    registry = world.start("git", "1.0")
+    registry.publish("refs/heads/v1", "1.0")
+    world.expect()
+    world.ship(registry, "1.1")
+    registry.publish("v1", "1.1")
+    world.check()
+
+    del registry.builds["v1"]
+
+    world.expect("critical: The branch v1 of * was moved back *", "warning: The tag v1 of * was removed.")
+
+
+@pytest.mark.parametrize("name", ["HEAD", "main\u00a0", "main\ufeff", "main\ufffd"])
+def test_a_name_that_npm_misreads_is_critical_even_on_an_approved_commit(
+    world: MonitorHarness, name: str
+) -> None:
+    registry = world.start("git", "1.0")
+
+    registry.publish(f"refs/heads/{name}", "1.0")
+
+    world.expect("critical: The branch * can stand in for another reference or a commit.")
+
+
+@pytest.mark.parametrize("name", ["café", "a" * 301], ids=["not ASCII", "long"])
+def test_a_tag_whose_name_must_be_escaped_does_not_hide_a_branch(world: MonitorHarness, name: str) -> None:
+    registry = world.start("git", "1.0")
+    registry.publish(name, "1.0")
+
+    registry.publish(f"refs/heads/{name}", "malware")
+
+    world.expect("critical: The branch * was not approved.")
 
 
 def test_a_kept_branch_may_have_the_name_and_commit_of_a_kept_tag(world: MonitorHarness) -> None:
