@@ -178,6 +178,26 @@ def test_a_wrong_clock_at_startup_causes_no_request_timeout(db_org: DatabaseOrg)
     db_org.check_stored()
 
 
+@pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+def test_a_clock_that_is_confirmed_during_a_batch_lets_no_request_overtake_the_timers(
+    db_org: DatabaseOrg,
+) -> None:
+    db_org.stop()
+    db_org.now += 7 * DAY
+    db_org.restart(agreed=False)
+    size = db_org.head.state.size
+
+    with one_batch(db_org):
+        db_org.writer.run(lambda _: db_org.writer.clock.record_agreement())
+        submitted = send(db_org, db_org.draft())
+
+    with refuses("coordinator.read_only", "not been confirmed by any caller"):
+        submitted.result(MAX_WAIT_SECONDS)
+    db_org.wait(timedelta(0))
+    assert db_org.head.state.size == size + 1  # This is the overdue status entry.
+    db_org.check_stored()
+
+
 def test_a_policy_with_a_new_log_key_is_adopted_only_if_the_writer_has_that_key(
     db_org: DatabaseOrg,
 ) -> None:
