@@ -215,7 +215,7 @@ def miss_an_extended_deadline(quarter: Quarter) -> None:
     quarter.advance_to(4, "Friday")
     too_late = quarter.run("carol", approve, exit_code=3)
     assert "[ceremony.expired]" in too_late.text
-    # The advice appears once the coordinator has logged the expiry, which it does a second after it starts.
+    # The advice appears once the restarted coordinator has had its clock confirmed, and logged the expiry.
     show = suggested(too_late, "show")
     eventually(lambda: "rerun the CI job" in quarter.run("carol", show).text, "the advice to rerun the job")
     expired = quarter.run("carol", show)

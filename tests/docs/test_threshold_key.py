@@ -139,6 +139,7 @@ def test_holders_join_with_the_initial_signers_and_each_screen_leads_to_the_next
 
     assert (org.public_keys() / "acme.asc").exists()
     team.release("1.0")
+    team.run("alice", "wait widget@1.0")  # If the holders are the witnesses, the bundle needs them too.
     assert (org.signatures("1.0") / "SHA256SUMS.asc").exists()
 
     # Each holder ran these from its own copy of the page.
