@@ -116,7 +116,11 @@ class ApiServer:
         self._dispatcher.close()
         self._servicer.pages.close()
         await server.stop(self._limits.drain_seconds)
-        await self._dispatcher.wait_until_idle()
+
+        # Handlers and gRPC's own tasks can outlast ``stop``, and gRPC logs a traceback if they are canceled.
+        unfinished = asyncio.all_tasks() - {asyncio.current_task()}
+        if unfinished:
+            await asyncio.wait(unfinished, timeout=self._limits.drain_seconds)
 
     def _bind(self, server: grpc.aio.Server) -> int:
         current = self._tls()

@@ -82,7 +82,6 @@ class CallDispatcher:
         self._throttle = AuthFailureThrottle(limits.auth_failure_seconds)
         self._unauthenticated_budget = CpuBudget()
 
-        self._tasks: set[asyncio.Task[Any] | None] = set()
         self._delayed: set[asyncio.Task[None]] = set()
         self._closing = False
         self.in_progress = 0
@@ -104,11 +103,6 @@ class CallDispatcher:
         self._closing = True
         for delay in self._delayed:
             delay.cancel()
-
-    async def wait_until_idle(self) -> None:
-        """Wait for running handlers to finish, because gRPC's ``stop`` can return before they do."""
-        if tasks := [task for task in self._tasks if task is not None]:
-            await asyncio.wait(tasks, timeout=self._limits.drain_seconds)
 
     def _handler(self, method: MethodDescriptor, servicer: CoordinatorServicer) -> _Handler:
         answer: Callable[[Any, ConcurrencySlot], Awaitable[Message]] = getattr(servicer, method.name)
@@ -153,12 +147,10 @@ class CallDispatcher:
         self, method: str, context: _Context, respond: Callable[[ConcurrencySlot, _Context], Awaitable[None]]
     ) -> None:
         loop = asyncio.get_running_loop()
-        task = asyncio.current_task()
         began = loop.time()
         outcome = CallOutcome.ABANDONED
         caller = None
 
-        self._tasks.add(task)
         try:
             caller = await self._admit(method, context)
             account = self._account_of(caller, method)
@@ -177,7 +169,6 @@ class CallDispatcher:
             outcome = _outcome_of(failure)
             await _abort(context, failure)
         finally:
-            self._tasks.remove(task)
             CALL_SECONDS.labels(method, outcome).observe(loop.time() - began)
 
     async def _admit(self, method: str, context: _Context) -> Caller:

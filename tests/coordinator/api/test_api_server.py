@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
+import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from pathlib import Path
+from typing import Any
 
+import grpc.aio._server
 import pytest
 
+from coordinator.api import dispatch
 from coordinator.api.api_server import ApiServer
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.publishing.bundle_writer import BundleWriter
@@ -41,6 +46,37 @@ def test_shutdown_ends_waiting_rpcs_with_a_closing_error(grpc_org: GrpcOrg) -> N
         grpc_org.api.close()
         assert error_of(page.result).facts["cause"] == "coordinator.closing"
     assert not grpc_org.api.is_alive
+
+
+@pytest.mark.parametrize("loop_iterations", [0, 1])
+def test_shutdown_logs_no_traceback_for_an_rpc_that_ends_just_after_the_server(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, loop_iterations: int
+) -> None:
+    has_stopped = asyncio.Event()
+    has_ended = asyncio.Event()
+    stop = grpc.aio._server.Server.stop
+    serve = dispatch.CallDispatcher._serve
+
+    async def stop_and_announce(*arguments: Any) -> None:
+        await stop(*arguments)
+        has_stopped.set()
+
+    async def serve_and_linger(*arguments: Any, **options: Any) -> None:
+        try:
+            await serve(*arguments, **options)
+        finally:
+            await has_stopped.wait()
+            for _ in range(loop_iterations):
+                await asyncio.sleep(0)
+            has_ended.set()
+
+    monkeypatch.setattr(grpc.aio._server.Server, "stop", stop_and_announce)
+    monkeypatch.setattr(dispatch.CallDispatcher, "_serve", serve_and_linger)
+    with GrpcOrg(str(tmp_path / "database")) as grpc_org:
+        error_of(grpc_org.link("stranger").get_pending)
+
+    assert "Traceback" not in caplog.text
+    assert has_ended.is_set()
 
 
 def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(grpc_org: GrpcOrg) -> None:
