@@ -99,7 +99,8 @@ def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, r
 
     def remove_someone(org: GeneratedHistory) -> str:
         state = org.read_state()
-        others = {signer.name for signer in state.policy.signers} - {one.name for one in state.root.signers}
+        administrators = {signer.name for signer in state.root.signers}
+        others = {signer.name for signer in state.policy.signers} - administrators
         return f"team remove {max(others)} --yes"
 
     for org in young, old:

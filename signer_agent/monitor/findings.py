@@ -82,9 +82,9 @@ class Row(Frozen, kw_only=False):
     def is_wanted(self) -> bool:
         """Return whether it would be an attack to steer users away from this item.
 
-        A hold changes nothing here, because one stolen laptop may be enough to put a release on hold. An
-        item that relies on its label is wanted even while it is invalid, because an attacker can bring that
-        about with another product's revocation, or with an extra tag that then gets listed as bad.
+        That includes two kinds of invalid items, because an attacker could invalidate them to excuse a
+        rollback. One stolen laptop may be enough to put a release on hold. Another product's revocation,
+        or a conflicting label, is enough to invalidate a ``kept`` item.
         """
         return self.status is Status.APPROVED or self.is_held or self.relies_on_label
 
@@ -260,7 +260,7 @@ class Judge:
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             return Row(self.location, seen, status, release, reason, is_late)
 
-        # 1. The label "kept" stands in for a missing approval.
+        # 1. The label "kept" allows an item that has no approval.
         if label is Label.KEPT and not bound:
             return self._judge_kept(seen)
 
