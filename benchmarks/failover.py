@@ -45,11 +45,12 @@ from quorumseal.rpc.grpc_client import GrpcTransport, connect
 from quorumseal.statements.notes import DecisionNotes, RequestNotes
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
-from tests.harness.cluster import free_port, running_pooler
+from tests.harness.cluster import running_pooler
 from tests.harness.documents import DAY, names, request, subject
 from tests.harness.expectations import expect, wait_until
 from tests.harness.grpc_org import now
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, open_process_org
+from tests.harness.ports import free_address, free_port
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, open_process_org
 
 _CALLERS: Final = 3
 _PAUSE_SECONDS: Final = 0.1

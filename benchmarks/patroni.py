@@ -21,11 +21,11 @@ import psycopg
 from tests.harness.cluster import (
     AS_SERVER_USER,
     find_postgresql_programs,
-    free_port,
     is_listening,
     server_directory,
 )
 from tests.harness.expectations import wait_until
+from tests.harness.ports import free_port
 
 
 def call(port: int, path: str, body: object = None) -> tuple[int, bytes]:

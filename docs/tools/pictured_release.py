@@ -26,7 +26,8 @@ from tests.coordinator.dashboard.phone.harness import PhoneBrowser, emailed_link
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.harness.authenticators import PAGE
 from tests.harness.cluster import is_listening
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, open_process_org
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.harness.waiting import eventually
 from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.inspection.releases import junit

@@ -19,7 +19,8 @@ from typing import Final
 import pytest
 import yaml
 
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 CONTAINER: Final = Path(__file__).resolve().parents[2] / "deploy" / "container"

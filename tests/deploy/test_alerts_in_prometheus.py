@@ -36,7 +36,8 @@ from tests.deploy.alert_rules import ALERTS, ROOT
 from tests.harness.fake_clock import skip_time
 from tests.harness.large_status_file import create_with_required_status, grow_status_file
 from tests.harness.object_storage import CREDENTIALS, running_object_storage
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.harness.prometheus import Prometheus, running_prometheus
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually

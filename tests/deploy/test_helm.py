@@ -20,7 +20,8 @@ from coordinator.storage.bucket import BucketSettings
 from tests.deploy.chart import CHART, Manifest, render, run_helm
 from tests.deploy.harness import CONTAINER, needs_caddy
 from tests.harness.object_storage import CREDENTIALS, ObjectStorage, running_object_storage
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow

@@ -12,7 +12,8 @@ import pytest
 
 from tests.docs.guide import DOCS, Guide
 from tests.harness.operator_cli import DIRECTORY
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow

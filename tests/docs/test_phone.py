@@ -19,7 +19,8 @@ from tests.harness.authenticators import PAGE
 from tests.harness.cluster import is_listening
 from tests.harness.grpc_org import enrollment_of
 from tests.harness.keys import key
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow

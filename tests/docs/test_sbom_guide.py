@@ -10,7 +10,8 @@ from zipfile import ZipFile
 import pytest
 
 from tests.docs.guide import Guide
-from tests.harness.process_org import THREE, CommandResult, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import THREE, CommandResult, ProcessOrg
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.release_key.consumer_commands import FILE, recipe_with

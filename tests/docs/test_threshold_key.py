@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.docs.guide import Example, Guide, RunningExample
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.harness.threshold_org import PASSPHRASE, ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.signer_agent.publisher.harness import require

@@ -15,7 +15,7 @@ from typing import Final
 import psycopg
 import pytest
 
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_port
 from tests.harness.waiting import eventually
 
 AS_SERVER_USER: Final = (
@@ -34,10 +34,6 @@ def find_postgresql_programs() -> Path | None:
     )
     initdb = installed[-1] if installed else shutil.which("initdb")
     return None if initdb is None else Path(initdb).parent
-
-
-def free_port() -> int:
-    return int(free_address().rpartition(":")[2])
 
 
 def is_listening(port: int) -> bool:
@@ -152,7 +148,12 @@ class Cluster:
 
     def _start(self, name: str, port: int, options: str = "") -> None:
         options = f"-h 127.0.0.1 -p {port} -k {self._directory} -c shared_buffers=8MB {options}"
-        self._run("pg_ctl", "start", "--pgdata", name, "--log", f"{name}.log", "--options", options)
+        log = self._directory / f"{name}.log"
+        try:
+            self._run("pg_ctl", "start", "--pgdata", name, "--log", log.name, "--options", options)
+        except subprocess.CalledProcessError as error:
+            error.add_note(log.read_text())  # Only the log has the cause, and it is about to be deleted.
+            raise
         self._running.add(name)
 
     def _stop(self, name: str) -> None:

@@ -18,7 +18,8 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.proposals import Proposal, sign_proposal
 from quorumseal.statements.size_limits import RELEASE_BYTES, policy_bytes
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import MAX_WAIT_SECONDS
 
 

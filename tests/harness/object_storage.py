@@ -14,7 +14,7 @@ from typing import Final
 import pytest
 
 from coordinator.storage.bucket import BucketSettings
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.waiting import eventually
 
 CREDENTIALS: Final = {"AWS_ACCESS_KEY_ID": "quorumseal", "AWS_SECRET_ACCESS_KEY": "a-secret-for-tests"}

@@ -17,6 +17,7 @@ from tests.harness.agents import write_key
 from tests.harness.consumer_dir import run
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.ports import free_address
 from tests.harness.process_org import CommandResult
 
 THREE: Final = "--product widget --signer alice=engineering --signer bob=security --signer carol=release"
@@ -32,7 +33,7 @@ def run_operator_command(line: str, *, exit_code: int | None = 0) -> CommandResu
 
 def set_up(options: str = "", organization: str = "acme") -> CoordinatorSettings:
     """Run ``coordinator init`` with three signers, and return the new coordinator's settings."""
-    run_operator_command(f"coordinator init {organization} {THREE} --listen 127.0.0.1:0 {options}")
+    run_operator_command(f"coordinator init {organization} {THREE} --listen {free_address()} {options}")
     return settings()
 
 

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.waiting import eventually
 
 _MAX_WAIT_SECONDS: Final = 180

@@ -14,7 +14,7 @@ from typing import Any, Final
 import pytest
 
 from quorumseal.proofs.signatures.keys import PublicKey, Scheme
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.waiting import eventually
 
 TOKEN: Final = "token-that-no-screen-shows"

@@ -18,7 +18,7 @@ from quorumseal.keys.key_loader import open_key, read_public_key, resolve_source
 from quorumseal.proofs.signatures.keys import PublicKey
 from signer_agent.inspection.child_process import run_worker
 from tests.harness.keys import secret
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.vault import TOKEN, VaultServer
 
 PUBLIC = secret("release").public

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs olareg, a real registry that supports the referrers API, which crane's registry does not."""
 
-import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
+from tests.harness.ports import free_port
 from tests.harness.waiting import eventually
 
 _PATIENCE = 120
@@ -16,8 +16,7 @@ _PATIENCE = 120
 @contextmanager
 def real_registry(directory: Path) -> Iterator[str]:
     """Serve an empty registry, and yield its address. The registry writes its log to the directory."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     host = f"127.0.0.1:{port}"
     words = f"olareg serve --addr 127.0.0.1 --port {port} --store-type mem --api-delete".split()
     with (directory / "registry.log").open("wb") as log:

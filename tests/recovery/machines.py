@@ -29,7 +29,8 @@ from signer_agent.inspection.inspector_runner import InspectionResult
 from signer_agent.publisher.publisher import Publisher
 from signer_agent.releases import bundle_download, confirmations
 from tests.harness.consumer_dir import run
-from tests.harness.process_org import CommandResult, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import CommandResult
 
 OPERATOR: Final = "operator"
 _MAX_PUBLISHER_ROUNDS: Final = 50

@@ -8,7 +8,8 @@ from urllib.request import urlopen
 
 import pytest
 
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
 

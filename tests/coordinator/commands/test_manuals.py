@@ -14,7 +14,8 @@ from coordinator.artifacts.service import ArtifactSettings
 from coordinator.server.services import SERVICES
 from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
 from tests.harness.operator_cli import DIRECTORY, set_up
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 ROOT = Path(__file__).parents[3]

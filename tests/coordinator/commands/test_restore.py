@@ -23,6 +23,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.ports import free_address
 
 DATABASE = DIRECTORY / "coordinator.db"
 
@@ -185,7 +186,7 @@ def test_a_new_log_can_start_without_the_old_log_key_or_the_latest_entries(is_di
         (DIRECTORY / "log.key").unlink()
     else:
         copy_log(org_of_yesterday(), "first.transfer")
-    place = "" if is_directory_left else "--listen 127.0.0.1:0"
+    place = "" if is_directory_left else f"--listen {free_address()}"
     lines = run_operator_command(
         f"coordinator restore first.transfer --new-log --no-status {place} --json"
     ).json["invitations"]

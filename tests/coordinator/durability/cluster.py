@@ -2,7 +2,6 @@
 """Runs real ``coordinator run`` processes on one database, and connects the members of ``org`` to them."""
 
 import shutil
-import socket
 import subprocess
 from contextlib import ExitStack, chdir, closing
 from datetime import timedelta
@@ -21,6 +20,7 @@ from tests.harness.documents import DAY, request, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret
 from tests.harness.operator_cli import DIRECTORY, set_up_with_log, settings
+from tests.harness.ports import free_address
 from tests.harness.process_org import ProcessOrg
 from tests.harness.waiting import eventually
 
@@ -35,7 +35,7 @@ class CoordinatorCluster:
         self.database = database
         self._stack = stack
         machines = ["one"] if database.startswith("sqlite") else ["one", "two"]
-        self.addresses = {machine: self._reserve_address() for machine in machines}
+        self.addresses = {machine: free_address() for machine in machines}
         self.processes: dict[str, subprocess.Popen[str]] = {}
         with chdir(team.computer("operator")):
             self.org = set_up_with_log(f"--database {database}")
@@ -45,13 +45,6 @@ class CoordinatorCluster:
                 change_setting(DataDirectory(path=copy), "listen", address)
         self._laptops = AgentFactory(team.computer("laptops"), stack)
         self._laptops.link.org = self.org
-
-    def _reserve_address(self) -> str:
-        """Bind the port without listening, so that no other process takes it while no coordinator runs."""
-        holder = self._stack.enter_context(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{holder.getsockname()[1]}"
 
     def start(self, *machines: str) -> None:
         for machine in machines or self.addresses:

@@ -2,7 +2,6 @@
 """A test organization with a dispatcher and a simulated clock, and real receivers on a loopback address."""
 
 import asyncio
-import socket
 import ssl
 import threading
 from collections.abc import Iterable, Iterator, Sequence
@@ -23,6 +22,7 @@ from quorumseal.channels.notification import Message, Notification, SendError
 from quorumseal.channels.settings import NotificationSettings
 from tests.coordinator.fake_context import FakeContext
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.ports import free_port
 from tests.harness.suggested_commands import check_suggested_commands
 
 EVERYBODY = "alice audit bob carol dan rita"
@@ -130,8 +130,7 @@ class MailReceiver:
     """Collects the emails that aiosmtpd has accepted."""
 
     def __init__(self) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port: int = free.getsockname()[1]
+        self.port = free_port()
         self.mails = list[EmailMessage]()
         self.answer = "250 OK"
         self.refused: set[str] = set()

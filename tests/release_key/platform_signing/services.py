@@ -11,7 +11,7 @@ import pytest
 
 from quorumseal.frozen import Frozen, replace
 from tests.harness.documents import subject
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.waiting import eventually
 from tests.release_key.platform_signing.formats import PackageFormat
 from tests.release_key.platform_signing.harness import SigningHarness, find_missing, open_workshop

@@ -13,7 +13,8 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from signer_agent.release_key.create_command import COMPARE_FILES
-from tests.harness.process_org import THREE, ProcessOrg, demo_policy, free_address, open_process_org
+from tests.harness.ports import free_address
+from tests.harness.process_org import THREE, ProcessOrg, demo_policy, open_process_org
 from tests.harness.threshold_org import HOLDERS, PASSPHRASE, ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.release_key.consumer_commands import FILE, accepts, line_of, pin, recipe_with

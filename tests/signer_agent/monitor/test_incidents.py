@@ -17,7 +17,8 @@ from typing import Any
 
 import pytest
 
-from tests.harness.process_org import ProcessOrg, free_address, open_process_org
+from tests.harness.ports import free_address
+from tests.harness.process_org import ProcessOrg, open_process_org
 from tests.signer_agent.inspection.archives import entry, tar
 from tests.signer_agent.monitor.live_harness import (
     CRITICAL,

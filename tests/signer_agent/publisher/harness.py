@@ -19,7 +19,8 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
-from tests.harness.process_org import CommandResult, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import CommandResult, ProcessOrg
 from tests.harness.waiting import eventually
 from tests.signer_agent.inspection.archives import entry, tgz
 

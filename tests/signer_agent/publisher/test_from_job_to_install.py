@@ -12,7 +12,8 @@ import pytest
 from tests.ci.harness.oidc_job import found_with_job, run_job
 from tests.ci.harness.runner import serve
 from tests.harness.oidc_issuer import issuing
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.signer_agent.publisher.harness import (
     PASSWORD,
     PublisherProcess,

@@ -17,7 +17,8 @@ from tests.ci.harness.oidc_job import add_job, run_job
 from tests.docs.guide import Guide, read_page
 from tests.harness.enforcement_policies import podman_policy
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
-from tests.harness.process_org import ProcessOrg, free_address
+from tests.harness.ports import free_address
+from tests.harness.process_org import ProcessOrg
 from tests.harness.waiting import eventually
 from tests.release_key.harness import set_up_release_key
 from tests.release_key.platform_signing.formats import windows_program

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.web import QuietHandler, http_server, page, serving
 from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.publisher.harness import (

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.harness.web import page, serving
 from tests.signer_agent.publisher.harness import (
     PASSWORD,

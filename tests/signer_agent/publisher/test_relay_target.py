@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.harness.host import needs_git
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.publisher.harness import (
     PASSWORD,

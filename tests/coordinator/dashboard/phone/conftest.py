@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, sync_playwright
 from tests.coordinator.dashboard.browsers import BROWSERS, open_firefox
 from tests.coordinator.dashboard.phone.firefox_phone import FirefoxPhone, Phone
 from tests.coordinator.dashboard.phone.harness import PhoneBrowser, PhoneRelay, open_phone_relay
-from tests.harness.process_org import free_address
+from tests.harness.ports import free_address
 
 
 @pytest.fixture(scope="package")
