@@ -30,6 +30,7 @@ from quorumseal.release_key.signing_protocol import SignResponse
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.policy_settings import published_images
+from quorumseal.statements.sbom_files import sboms_in
 
 RAW_SIGNATURES: Final = "raw-signatures.json"
 """The file with the signature of each message, and the only one that agents take from the coordinator."""
@@ -171,6 +172,8 @@ def _write(
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
 RELEASED_IMAGE: Final = "https://quorumseal.dev/released-image/v1"
 """Images have their own predicate type, so that a file with a manifest's bytes cannot pass as an image."""
+SBOM_DIGEST: Final = "sbomSha256"
+"""The name that an attestation uses instead of ``sha256`` for the digest of an SBOM."""
 VERIFICATION_SUMMARY: Final = "https://slsa.dev/verification_summary/v1"
 LEVEL: Final = "QUORUM_APPROVED"
 
@@ -222,9 +225,21 @@ def _attest(
 def _sign(
     predicate_type: str, subjects: Sequence[Subject], predicate: JsonValue, key: PrivateKey
 ) -> Envelope:
-    named: JsonValue = [subject.to_json() for subject in subjects]
+    named: JsonValue = [_attested_subject(subject) for subject in subjects]
     statement = {"_type": IN_TOTO, "subject": named, "predicateType": predicate_type, "predicate": predicate}
     return sign_payload(canonical_json(statement), key)
+
+
+def _attested_subject(subject: Subject) -> JsonValue:
+    """Return the entry with which an attestation lists an artifact.
+
+    Approvers do not see the text of an SBOM, and valid JSON can also be a shell script. cosign and
+    slsa-verifier ignore file names, so a mirror could pass off that script as any other file of the release.
+    An SBOM's digest therefore has its own name, which those tools match only on request (ADR 66).
+    """
+    if sboms_in([subject]):
+        return {"name": subject.name, "digest": {SBOM_DIGEST: subject.digest.sha256.hex()}}
+    return subject.to_json()
 
 
 def _simple_signature(address: str, digest: str, key: PrivateKey) -> JsonValue:

@@ -18,12 +18,13 @@ from tests.release_key.harness import IMAGE, ReleaseKeyHarness
 
 SLOW = pytest.mark.slow
 SBOM = b'{"serialNumber":"$(evil)","bomFormat":"CycloneDX"}'
+OTHER_FILE = b"elf"
 
 
 def add_unsigned_statement(path: Path) -> None:
     """Make jq read a forged statement, while Go, which ignores the case of keys, reads the signed one."""
     envelope = json.loads(path.read_text())
-    forged = json.dumps({"subject": [subject(FILE, SBOM).to_json()]}).encode()
+    forged = json.dumps({"subject": [subject(FILE, OTHER_FILE).to_json()]}).encode()
     path.write_text(json.dumps(envelope | {"payload": encode_base64(forged), "Payload": envelope["payload"]}))
 
 
@@ -46,7 +47,7 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
         pytest.skip(f"stock tools, for lack of {tool}")
     keeper = ReleaseKeyHarness(tmp_path, label, at=now() - 10 * MINUTE)
     asked = keeper.org.release(
-        artifacts=(subject("linux/widget", b"elf"), subject("sbom.cdx.json", SBOM), subject(FILE))
+        artifacts=(subject("linux/widget", OTHER_FILE), subject("sbom.cdx.json", SBOM), subject(FILE))
     )
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
         (tmp_path / name).write_bytes(data)
@@ -65,9 +66,10 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
     (tmp_path / "unlisted").write_bytes(b"evil")
     assert not accepts(line.replace(FILE, "unlisted"), tmp_path)
 
-    # A mirror serves the signed SBOM under the name of another file.
-    (tmp_path / FILE).write_bytes(SBOM)
-    assert not accepts(line, tmp_path)
+    # A mirror serves one signed file under the name of another.
+    for content in (SBOM, OTHER_FILE):
+        (tmp_path / FILE).write_bytes(content)
+        assert not accepts(line, tmp_path)
     add_unsigned_statement(tmp_path / "vsa.intoto.jsonl")
     assert not accepts(line, tmp_path)
     (tmp_path / "vsa.intoto.jsonl").write_bytes(keeper.files(asked)["vsa.intoto.jsonl"])
@@ -77,6 +79,28 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
     sums = tmp_path / "SHA256SUMS"
     sums.write_text(f"{subject(FILE, b'evil').digest.sha256.hex()}  {FILE}\n")
     assert not accepts(line, tmp_path)
+
+
+@SLOW
+@pytest.mark.parametrize("tool", ["cosign", "slsa-verifier"])
+def test_a_tool_that_ignores_names_refuses_an_sbom_in_place_of_another_file(
+    tmp_path: Path, tool: str
+) -> None:
+    if shutil.which(tool) is None:
+        pytest.skip(f"stock tools, for lack of {tool}")
+
+    host = ReleaseKeyHarness(tmp_path, "release")
+    request = host.org.release(artifacts=(subject("sbom.cdx.json", SBOM), subject(FILE)))
+    for name, data in host.files(request).items():
+        (tmp_path / name).write_bytes(data)
+    pin("release", tmp_path)
+    command, _name_check = recipe_with(tool).split("&&\n  jq -r")
+
+    (tmp_path / FILE).write_bytes(GOOD)
+    assert accepts(command, tmp_path)
+
+    (tmp_path / FILE).write_bytes(SBOM)
+    assert not accepts(command, tmp_path)
 
 
 @SLOW
