@@ -62,6 +62,16 @@ def test_a_request_that_conflicts_with_earlier_approvals_of_its_version_is_refus
     )
 
 
+def test_a_lifted_revocation_does_not_count_toward_the_limit_on_holds() -> None:
+    org = InMemoryOrg()
+    org.release()
+    stops = [org.release(action=action) for action in ("hold", "revoke")]
+    org.release(lifts=lifting(org, *stops))
+    org.wait(MINUTE)
+
+    assert asks(org, "rita", "hold") == OK
+
+
 def test_a_version_that_differs_from_a_released_one_only_in_case_is_refused() -> None:
     org = InMemoryOrg()
     other = org.submit_request("bob", version="1.0-RC1")
