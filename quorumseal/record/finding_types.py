@@ -14,6 +14,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject, Name
 from quorumseal.record.severity import Severity
+from quorumseal.statements.attachments import MAX_TEXT_BYTES, SALT_BYTES
 
 MAX_FINDINGS: Final = 40
 MAX_DETAILS: Final = 3
@@ -142,7 +143,8 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
 
 def _is_too_large(findings: tuple[Finding, ...]) -> bool:
-    return len(write_file(Findings(findings=findings))) > MAX_FINDINGS_BYTES
+    content = write_file(Findings(findings=findings))
+    return SALT_BYTES + len(content) > MAX_TEXT_BYTES
 
 
 def _without_components(finding: Finding) -> Finding:

@@ -23,6 +23,7 @@ from quorumseal.record.finding_types import (
     write_findings,
 )
 from quorumseal.record.severity import Severity
+from quorumseal.statements.attachments import MAX_TEXT_BYTES, SALT_BYTES
 from tests.harness.findings import BUILT, SCRIPT
 from tests.kernel.results import MALFORMED, answer
 
@@ -68,6 +69,17 @@ def test_the_largest_findings_can_be_read() -> None:
         replace(finding, message=text, details=(text,) * 16) for finding in many(40, Severity.CRITICAL)
     ]
     assert len(read_findings(write_findings(largest))) == 40
+
+
+def test_findings_that_leave_no_room_for_the_salt_are_shortened() -> None:
+    names = [f"{number:0120}" for number in range(2_000)]
+    room = MAX_TEXT_BYTES - len(write_findings([unchecked(NOT_INSPECTED, "Not inspected", names)]))
+    for index in range(room):
+        names[index % len(names)] += "x"
+    finding = unchecked(NOT_INSPECTED, "Not inspected", names)
+    assert len(write_file(Findings(findings=(finding,)))) == MAX_TEXT_BYTES
+
+    assert SALT_BYTES + len(write_findings([finding])) <= MAX_TEXT_BYTES
 
 
 def test_a_list_of_files_is_signed_in_full_and_a_screen_shows_an_excerpt() -> None:
