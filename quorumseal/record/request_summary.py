@@ -236,7 +236,7 @@ def record_requests(
             requested_at=ceremony_state.chain[0].entry.at,
             ended_at=ceremony_state.ended_at,
             deadline=min(ceremony_state.deadline, commit_cutoff(ceremony)),
-            veto_deadline=None if end_reason else commits_at(ceremony_state, state),
+            veto_deadline=commits_at(ceremony_state, state) if is_open_emergency else None,
             end_reason=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
             is_unfinished=request.digest in unfinished,

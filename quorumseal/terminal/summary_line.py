@@ -221,6 +221,9 @@ def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer,
     if request.is_in_veto_window:
         return "has reached its quorum, and can take effect at any moment unless someone vetoes it"
 
+    if not request.missing:
+        return "has reached its quorum, but the coordinator has not logged the result"
+
     remaining = distance_text(request.deadline, at=record.as_of, if_close="within a minute")
     deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
     if not request.pending_approvers:

@@ -14,9 +14,9 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record, draw_review
 from quorumseal.terminal.summary_line import Viewer, verdict_line
 from quorumseal.terminal.times import duration_text
-from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
+from tests.harness.documents import DAY, HOUR, approval, need, revoked_keys, rule, signer
 from tests.harness.findings import BUILT, SCRIPT, org_with_findings
-from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, ROLES, InMemoryOrg
 from tests.terminal.harness import CAROL, render
 
 
@@ -39,6 +39,19 @@ def test_an_approval_by_a_revoked_key_is_shown_as_revoked_and_not_as_missing() -
     others = tuple(member for member in POLICY.signers if member.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
     assert "security     the approver's key was revoked" in show(org)
+
+
+def test_a_quorum_whose_commit_is_withheld_is_not_shown_as_a_veto_window() -> None:
+    org = org_with_findings()
+    request = org.submit_request()
+    for name in ("alice", "dan"):
+        signed = approval(name, request, org.now, ROLES, "", notes=org.decision_notes())
+        org.force("statement", signed.to_json(), request)
+
+    _, line = verdict_line(org.record(), CAROL)
+
+    assert line == "widget 1.0 has reached its quorum, but the coordinator has not logged the result."
+    assert org.record().requests[-1].veto_deadline is None
 
 
 def test_a_review_shows_the_summary_the_request_and_the_findings_in_that_order() -> None:
