@@ -69,8 +69,11 @@ def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions
             yield observe(Severity.WARNING, "package-link", message, links)
     yield from _report_new_paths(old, new, manifests.values(), versions)
 
-    if scripts or SOURCE_DISTRIBUTION in tables:
-        runner = "An install script" if scripts else "Building this package from source"
+    # npm also runs binding.gyp and the files in .hooks, although no manifest names them.
+    has_implicit_script = NPM in tables and any(row.runs == AT_INSTALLATION for row in new_rows.values())
+    has_script = bool(scripts) or has_implicit_script
+    if has_script or SOURCE_DISTRIBUTION in tables:
+        runner = "An install script" if has_script else "Building this package from source"
         yield observe(Severity.FACT, "runs-any-file", f"{runner} can run any file in the package")
 
 

@@ -159,6 +159,17 @@ def test_large_top_level_files_do_not_keep_package_json_from_being_read() -> Non
     assert "package.json" in read(tgz(*bundles, PACKAGE_JSON), "w.tgz").texts
 
 
+@pytest.mark.parametrize(
+    ("name", "can_run"), [("binding.gyp", True), (".hooks/install", True), ("index.js", False)]
+)
+def test_an_unchanged_implicit_install_script_is_reported_as_running_any_file(
+    name: str, can_run: bool
+) -> None:
+    package = npm({name: "{}"})
+    codes = [finding.code for finding in findings_of(package, package, Versions("1.0", "2.0"))]
+    assert ("runs-any-file" in codes) is can_run
+
+
 def test_a_file_that_an_installer_ignored_before_counts_as_new_when_it_starts_to_run() -> None:
     old = contents({"binding.gyp": "spy"})
     new = contents({"binding.gyp": "spy", "package.json": '{"a": 1}'})
