@@ -354,7 +354,8 @@ def _draw_first_steps(agent: Agent, screen: Screen, settings: PolicySettings, pr
 
     if job := settings.job_of(product):
         label = f"To request your first release, commit {job.workflow}, and then run:"
-        screen.command(label, "git tag v1.0 && git push origin HEAD v1.0")
+        tag = settings.tag_of(product, "1.0")
+        screen.command(label, f"git tag {tag} && git push origin HEAD {tag}")
     else:
         screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
 

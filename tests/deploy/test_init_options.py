@@ -178,6 +178,16 @@ def test_a_server_like_github_gets_its_issuer_and_a_workflow_for_the_tag_prefix(
     assert " request widget@2.1 dist " in subprocess.check_output(["sh", "-c", script], text=True)
 
 
+def test_join_suggests_a_first_tag_with_the_products_prefix(team: ProcessOrg) -> None:
+    place = f"--address {team.address} --listen {team.address}"
+    created = team.run(OPERATOR, f"{INIT} {JOB} --tag-prefix widget-v {place} --json").json
+    team.serve()
+
+    screens = team.join_initial_signers(created["invitations"])
+
+    assert "git tag widget-v1.0 && git push origin HEAD widget-v1.0" in screens["alice"].text
+
+
 def test_the_gitlab_workflow_matches_the_tag_prefix_literally(team: ProcessOrg) -> None:
     options = "--job gitlab.com/acme/widget=7 --account alice=8 --tag-prefix widget.js/v --json"
     text = team.run(OPERATOR, f"{INIT} {options}").json["workflows"][".gitlab-ci.yml"]
