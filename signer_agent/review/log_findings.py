@@ -369,7 +369,8 @@ def _find_revocations(
             files = "contains some of the same files" if shares_files else "contains different files"
             yield warning("lift", f"The request lifts {stop}, and {files}")
         elif covers_request and revocation.is_active_at(at):
-            yield critical("stopped", f"Verification of this release will fail, because {stop} applies to it")
+            failing = "this release" if revocation.version == request.version else "some of these files"
+            yield critical("stopped", f"Verification of {failing} will fail, because of {stop}")
         elif shares_files:
             yield warning("held-before", f"The request contains files that were affected by {stop}")
 

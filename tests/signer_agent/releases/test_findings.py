@@ -169,6 +169,9 @@ def test_revoked_or_held_files_cause_a_finding_when_requested_under_another_vers
         == "critical:lift-unknown critical:stopped warning:held-before warning:files-missing"
     )
 
+    shown = people.run("bob", "review widget@2.1", exit_code=None).text
+    assert "Verification of some of these files will fail, because of the revocation of widget 2.0" in shown
+
 
 def test_a_local_warning_does_not_hide_a_colleagues_critical_finding_with_the_same_code(
     people: CliOrg,
