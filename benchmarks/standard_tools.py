@@ -32,6 +32,7 @@ _COSIGN: Final = "cosign version", _cached("cosign")
 _SUMS: Final = "widget@1.0.signatures/SHA256SUMS"
 _FILES: Final = f"sha256sum --check --strict {_SUMS}"
 _BUNDLE: Final = "widget@1.0.signatures/files.sigstore.json"
+_FILE_DIGEST: Final = "$(sha256sum -t widget.tar.gz | sha256sum | cut -c 1-64)"
 _PRIVATE: Final = "--insecure-ignore-tlog --key $OWN/acme.pem"
 _POD: Final = (
     "printf 'apiVersion: v1\\nkind: Pod\\nmetadata: {name: widget}\\n"
@@ -48,8 +49,9 @@ dsse = json.loads(bundle)["dsseEnvelope"]
 key = SSlibKey.from_crypto(load_pem_public_key(pem), keyid=dsse["signatures"][0]["keyid"])
 envelope = Envelope.from_dict(dsse)
 envelope.verify([key], 1)
-digests = [subject["digest"]["sha256"] for subject in json.loads(envelope.payload)["subject"]]
-sys.exit(0 if sha256(file).hexdigest() in digests else "another file")
+digests = [subject["digest"].get("checksumLine") for subject in json.loads(envelope.payload)["subject"]]
+line = f"{sha256(file).hexdigest()}  {sys.argv[1]}\\n"
+sys.exit(0 if sha256(line.encode()).hexdigest() in digests else "another file")
 """
 _NODE: Final = """
 const { readFileSync } = require('fs'), { createHash, createPublicKey } = require('crypto')
@@ -61,9 +63,10 @@ const nobody = { certificateAuthorities: [], timestampAuthorities: [], tlogs: []
 const bundle = bundleFromJSON(JSON.parse(json))
 const none = { ctlogThreshold: 0, tlogThreshold: 0, timestampThreshold: 0 }
 new Verifier(toTrustMaterial(nobody, () => key), none).verify(toSignedEntity(bundle))
-const digest = createHash('sha256').update(file).digest('hex')
+const sha256 = data => createHash('sha256').update(data).digest('hex')
+const digest = sha256(`${sha256(file)}  ${process.argv[1]}\\n`)
 const { subject } = JSON.parse(bundle.content.dsseEnvelope.payload)
-if (!subject.some(artifact => artifact.digest.sha256 === digest)) throw new Error('another file')
+if (!subject.some(artifact => artifact.digest.checksumLine === digest)) throw new Error('another file')
 """
 
 # fmt: off
@@ -77,7 +80,7 @@ TOOLS: Final = (
     Tool("cosign verify", KEY, f"cosign verify {_PRIVATE} $IMAGE", *_COSIGN),
     Tool("cosign verify-blob-attestation", KEY,
          f"cosign verify-blob-attestation {_PRIVATE} --type https://quorumseal.dev/released-files/v1"
-         f" --bundle {_BUNDLE} widget.tar.gz", *_COSIGN),
+         f" --bundle {_BUNDLE} --digestAlg checksumLine --digest {_FILE_DIGEST}", *_COSIGN),
     Tool("skopeo copy", KEY,
          "skopeo --policy $OWN/policy.json copy --src-tls-verify=false docker://$IMAGE dir:copied",
          "skopeo --version", _cached("skopeo")),
@@ -99,7 +102,7 @@ TOOLS: Final = (
          "slsa-verifier verify-vsa --attestation-path widget@1.0.signatures/vsa.intoto.jsonl"
          " --verifier-id urn:quorumseal:acme --resource-uri pkg:generic/acme/widget@1.0"
          " --verified-level QUORUM_APPROVED --public-key-path $OWN/acme.pem"
-         " --subject-digest sha256:$(sha256sum widget.tar.gz | cut -c 1-64)",
+         f" --subject-digest checksumLine:{_FILE_DIGEST}",
          "slsa-verifier version >/dev/null 2>&1", _cached("slsa-verifier")),
     Tool("securesystemslib", KEY,
          f"$TOOLS/sslib/bin/python -c {quote(_PYTHON)} widget.tar.gz $OWN/acme.pem {_BUNDLE}",

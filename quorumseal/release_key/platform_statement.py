@@ -12,7 +12,7 @@ from quorumseal.kernel.documents import (
     Predicate,
     Subject,
     check_canonical,
-    read_payload_about,
+    read_payload,
     write_payload,
 )
 from quorumseal.kernel.policy import Action, Policy
@@ -27,18 +27,23 @@ from quorumseal.statements.image_file_split import files_in
 
 
 class DerivationStatement(Predicate, kw_only=True):
-    """States that its subjects, the distributed files, were derived from the ``approved`` files."""
+    """States that the ``shipped`` files were derived from the ``approved`` files.
+
+    The files are not the statement's subjects, because cosign would accept a subject as an image (ADR 68).
+    """
 
     TYPE = "https://quorumseal.dev/derivation/v1"
 
     request: Digest
     approved: tuple[Subject, ...]
+    shipped: tuple[Subject, ...]
 
 
 def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKey) -> bytes:
     """Return a signed derivation statement that links the ``shipped`` files to the release request."""
-    statement = DerivationStatement(request=request.digest, approved=files_in(request.artifacts))
-    envelope = sign_payload(write_payload(statement, shipped), key)
+    approved = files_in(request.artifacts)
+    statement = DerivationStatement(request=request.digest, approved=approved, shipped=tuple(shipped))
+    envelope = sign_payload(write_payload(statement), key)
     return canonical_json(envelope.to_json())
 
 
@@ -58,21 +63,19 @@ def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[Publi
         )
         raise UserFacingError("platform_signed.invalid", reason, next_step, cause="signature")
 
-    subjects = FieldReader(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
-    shipped = tuple(map(Subject.read, subjects))
-    statement = read_payload_about(envelope.payload, {DerivationStatement: shipped})
+    statement = read_payload(envelope.payload, DerivationStatement)
 
     approved_files = files_in(request.artifacts)
     is_same_release = statement.request == request.digest and statement.approved == approved_files
     # Without this check, the key alone could omit a file and pass off the rest as the complete release.
-    shipped_names = {subject.name for subject in files_in(shipped)}
+    shipped_names = {subject.name for subject in files_in(statement.shipped)}
     is_complete = {subject.name for subject in statement.approved} <= shipped_names
     if not is_same_release or not is_complete or request.action is not Action.RELEASE:
         reason = "the platform-signed files do not cover this whole release, or it is a break-glass release"
         raise UserFacingError(
             "platform_signed.invalid", reason, "Download all files of the release again.", cause="files"
         )
-    return key, shipped
+    return key, statement.shipped
 
 
 def _find_signing_key(envelope: Envelope, product: str, policy: Policy) -> PublicKey | None:

@@ -9,6 +9,7 @@ trusting another party's list.
 This module also builds the attestations and image signatures that cosign, podman, and slsa-verifier verify.
 """
 
+import hashlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 from urllib.parse import quote
@@ -30,7 +31,6 @@ from quorumseal.release_key.signing_protocol import SignResponse
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.policy_settings import published_images
-from quorumseal.statements.sbom_files import sboms_in
 
 RAW_SIGNATURES: Final = "raw-signatures.json"
 """The file with the signature of each message, and the only one that agents take from the coordinator."""
@@ -160,7 +160,7 @@ def _write(
     if files := files_in(request.artifacts):
         # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
         check_names([subject.name for subject in files])
-        sums = "".join(f"{subject.digest.sha256.hex()}  {subject.name}\n" for subject in files).encode()
+        sums = b"".join(_checksum_line(file) for file in files)
 
         yield "SHA256SUMS", sums
         yield "SHA256SUMS.sig", key.sign(sums)
@@ -171,9 +171,8 @@ def _write(
 
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
 RELEASED_IMAGE: Final = "https://quorumseal.dev/released-image/v1"
-"""Images have their own predicate type, so that a file with a manifest's bytes cannot pass as an image."""
-SBOM_DIGEST: Final = "sbomSha256"
-"""The name that an attestation uses instead of ``sha256`` for the digest of an SBOM."""
+FILE_DIGEST: Final = "checksumLine"
+"""The name of the digest that identifies a file in an attestation. See ``_attested_subject``."""
 VERIFICATION_SUMMARY: Final = "https://slsa.dev/verification_summary/v1"
 LEVEL: Final = "QUORUM_APPROVED"
 
@@ -233,13 +232,21 @@ def _sign(
 def _attested_subject(subject: Subject) -> JsonValue:
     """Return the entry with which an attestation lists an artifact.
 
-    Approvers do not see the text of an SBOM, and valid JSON can also be a shell script. cosign and
-    slsa-verifier ignore file names, so a mirror could pass off that script as any other file of the release.
-    An SBOM's digest therefore has its own name, which those tools match only on request (ADR 66).
+    cosign and slsa-verifier compare only digests. If a file were listed by the hash of its content, an SBOM
+    could pass as a script, and a file could pass as an image. A file is therefore listed by the hash of its
+    line in SHA256SUMS, which includes its name (ADR 68).
     """
-    if sboms_in([subject]):
-        return {"name": subject.name, "digest": {SBOM_DIGEST: subject.digest.sha256.hex()}}
-    return subject.to_json()
+    is_image = subject.uri is not None
+    if is_image:
+        return subject.to_json()
+
+    digest = hashlib.sha256(_checksum_line(subject)).hexdigest()
+    return {"name": subject.name, "digest": {FILE_DIGEST: digest}}
+
+
+def _checksum_line(file: Subject) -> bytes:
+    """Return the line that ``sha256sum`` prints for a file."""
+    return f"{file.digest.sha256.hex()}  {file.name}\n".encode()
 
 
 def _simple_signature(address: str, digest: str, key: PrivateKey) -> JsonValue:

@@ -14,6 +14,7 @@ from tests.harness.ports import free_address
 from tests.harness.process_org import THREE, CommandResult, ProcessOrg
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
+from tests.release_key.consumer_commands import FILE, recipe_with
 from tests.signer_agent.publisher.harness import require
 from tests.verifier_go.programs import programs
 
@@ -94,7 +95,7 @@ def test_the_sbom_of_a_wheel_is_reviewed_and_signed_by_a_threshold_key(
 
     guide = Guide(PAGE, team)
     guide.run("consumer", "quorumseal verify")
-    cosign = guide.block("sh", 3)
+    cosign = recipe_with("cosign").replace(FILE, sbom.name)
     shell(team, "consumer", cosign)
     guide.check_all_ran("quorumseal request", "quorumseal review")  # These ran in the loop.
 

@@ -78,11 +78,13 @@ def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team
     guide.run("you", "sed")
     for command in ("edit", "sign"):
         answer(guide.start("you", f"quorumseal policy {command}"), "yes")
-    guide.run("you", "echo")
     for name in ("alice", "bob"):
-        answer(RunningExample(team, "you", Example(f"quorumseal release-key accept --home {name}")), "yes")
+        answer(guide.start("you", f"quorumseal release-key accept --home {name}"), "yes")
+    guide.run("you", "echo")
     for command in ("request", "approve"):
         answer(guide.start("you", f"quorumseal {command}"), "yes")
+    only_carol = "waiting for the key share holder carol"
+    eventually(lambda: only_carol in team.run("you", "fetch widget@1.1 --home alice").text, pause=0.5)
     guide.run("you", "quorumseal fetch")
     assert [path.name for path in directory.glob("widget@1.1*")] == ["widget@1.1.quorumseal.json"]
     guide.check_all_ran()

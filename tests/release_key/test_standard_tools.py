@@ -4,12 +4,14 @@
 import hashlib
 import json
 import shutil
+from base64 import b64decode
 from pathlib import Path
 
 import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.encodings import encode_base64
+from quorumseal.release_key.platform_statement import write_statement
 from signer_agent.release_key.create_command import COMPARE_FILES, verify_commands
 from tests.harness.documents import GOOD, MINUTE, subject
 from tests.harness.grpc_org import now
@@ -18,14 +20,7 @@ from tests.release_key.harness import IMAGE, ReleaseKeyHarness
 
 SLOW = pytest.mark.slow
 SBOM = b'{"serialNumber":"$(evil)","bomFormat":"CycloneDX"}'
-OTHER_FILE = b"elf"
-
-
-def add_unsigned_statement(path: Path) -> None:
-    """Make jq read a forged statement, while Go, which ignores the case of keys, reads the signed one."""
-    envelope = json.loads(path.read_text())
-    forged = json.dumps({"subject": [subject(FILE, OTHER_FILE).to_json()]}).encode()
-    path.write_text(json.dumps(envelope | {"payload": encode_base64(forged), "Payload": envelope["payload"]}))
+MANIFEST = b'{"schemaVersion":2,"annotations":{"a":"$(evil)"}}'
 
 
 @pytest.mark.slow
@@ -47,7 +42,7 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
         pytest.skip(f"stock tools, for lack of {tool}")
     keeper = ReleaseKeyHarness(tmp_path, label, at=now() - 10 * MINUTE)
     asked = keeper.org.release(
-        artifacts=(subject("linux/widget", OTHER_FILE), subject("sbom.cdx.json", SBOM), subject(FILE))
+        artifacts=(subject("linux/widget", b"elf"), subject("sbom.cdx.json", SBOM), subject(FILE))
     )
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
         (tmp_path / name).write_bytes(data)
@@ -67,12 +62,12 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
     assert not accepts(line.replace(FILE, "unlisted"), tmp_path)
 
     # A mirror serves one signed file under the name of another.
-    for content in (SBOM, OTHER_FILE):
+    for content in (SBOM, b"elf"):
         (tmp_path / FILE).write_bytes(content)
         assert not accepts(line, tmp_path)
-    add_unsigned_statement(tmp_path / "vsa.intoto.jsonl")
+
+    (tmp_path / FILE).unlink()
     assert not accepts(line, tmp_path)
-    (tmp_path / "vsa.intoto.jsonl").write_bytes(keeper.files(asked)["vsa.intoto.jsonl"])
 
     (tmp_path / FILE).write_bytes(b"evil")
     assert not accepts(line, tmp_path)
@@ -83,24 +78,49 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
 
 @SLOW
 @pytest.mark.parametrize("tool", ["cosign", "slsa-verifier"])
-def test_a_tool_that_ignores_names_refuses_an_sbom_in_place_of_another_file(
-    tmp_path: Path, tool: str
+@pytest.mark.parametrize(
+    "image_content",
+    [MANIFEST, f"{hashlib.sha256(MANIFEST).hexdigest()}  {FILE}\n".encode()],
+    ids=["manifest", "checksum line"],
+)
+def test_a_standard_tool_refuses_an_image_in_place_of_a_file(
+    tmp_path: Path, tool: str, image_content: bytes
 ) -> None:
     if shutil.which(tool) is None:
         pytest.skip(f"stock tools, for lack of {tool}")
 
-    host = ReleaseKeyHarness(tmp_path, "release")
-    request = host.org.release(artifacts=(subject("sbom.cdx.json", SBOM), subject(FILE)))
-    for name, data in host.files(request).items():
-        (tmp_path / name).write_bytes(data)
+    host = ReleaseKeyHarness(tmp_path)
+    image = replace(subject(FILE, image_content), uri=IMAGE.uri)
+    files = host.files(host.org.release(artifacts=(image,)))
+    [signed_image] = json.loads(files["images.json"])["images"]
+
     pin("release", tmp_path)
-    command, _name_check = recipe_with(tool).split("&&\n  jq -r")
+    (tmp_path / "vsa.intoto.jsonl").write_bytes(files["vsa.intoto.jsonl"])
+    (tmp_path / "files.sigstore.json").write_text(signed_image["bundle"])
+    (tmp_path / FILE).write_bytes(MANIFEST)
 
-    (tmp_path / FILE).write_bytes(GOOD)
-    assert accepts(command, tmp_path)
+    assert not accepts(recipe_with(tool), tmp_path)
 
-    (tmp_path / FILE).write_bytes(SBOM)
-    assert not accepts(command, tmp_path)
+
+def test_no_statement_of_a_release_key_has_the_sha256_of_a_file_as_a_subject(tmp_path: Path) -> None:
+    """``cosign verify`` would accept such a file as the manifest of an image."""
+    host = ReleaseKeyHarness(tmp_path)
+    file = subject("testdata.json", MANIFEST)
+    request = host.org.release(artifacts=(file, IMAGE))
+    files = host.files(request)
+    envelopes = [
+        json.loads(files["vsa.intoto.jsonl"]),
+        json.loads(files["files.sigstore.json"])["dsseEnvelope"],
+        json.loads(write_statement(request, [file], host.key)),
+    ]
+
+    digests = set()
+    for envelope in envelopes:
+        statement = json.loads(b64decode(envelope["payload"]))
+        digests.update(listed["digest"].get("sha256") for listed in statement["subject"])
+
+    assert IMAGE.digest.sha256.hex() in digests
+    assert file.digest.sha256.hex() not in digests
 
 
 @SLOW
