@@ -119,9 +119,7 @@ class JoinConfirmation:
         until = time.monotonic() + timeout_seconds
         pause = _FIRST_PAUSE_SECONDS
         while True:
-            state = self._agent.read_unconfirmed()
-            if state is None:
-                state = self._advance_setup(waits=timeout_seconds > 0)
+            state = self._poll(waits=timeout_seconds > 0)
             if state is not None:
                 self._pin(state)
                 return True
@@ -163,6 +161,13 @@ class JoinConfirmation:
         elif before != self._reported and self.awaited:
             self._screen.say(Severity.WAITING, f"Waiting for {self.waits_for}.")
 
+    def _poll(self, *, waits: bool) -> LogState | None:
+        """Return the state of the log if the organization exists, and otherwise take the next step."""
+        state = self._agent.read_unconfirmed()
+        if state is None:
+            state = self._advance_setup(waits=waits)
+        return state
+
     def _advance_setup(self, *, waits: bool) -> LogState | None:
         """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""
         agent = self._agent
@@ -177,7 +182,10 @@ class JoinConfirmation:
         proposal = merge_proposals(None, pending.proposals[0], None)
         is_initial_signer = any(signer.name == agent.settings.name for signer in proposal.policy.signers)
         if agent.settings.key is not None and is_initial_signer:
-            proposal = self._sign(proposal, waits=waits)
+            has_just_signed = self._sign(proposal, waits=waits)
+            if has_just_signed:
+                # Others may have signed while this person was at the prompt, so the proposal is outdated.
+                return self._poll(waits=waits)
 
         self._step = "sign"
         self.awaited = awaited_signers(proposal, None)
@@ -185,12 +193,13 @@ class JoinConfirmation:
             return None
         return agent.read_unconfirmed()
 
-    def _sign(self, proposal: Proposal, *, waits: bool) -> Proposal:
+    def _sign(self, proposal: Proposal, *, waits: bool) -> bool:
+        """Confirm and sign the first policy, at most once. Return whether this call sent a signature."""
         agent = self._agent
         settings = agent.settings
         policy = proposal.policy
         if self._shown == policy.digest:
-            return proposal
+            return False
         if self._shown is not None:  # Otherwise, --yes would sign every policy that the coordinator drafts.
             reason = "The coordinator now proposes a different first policy from the one that you were shown"
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
@@ -199,7 +208,7 @@ class JoinConfirmation:
         root = check_first_policy(proposal, settings.organization, settings.name, own_keys(agent), at=now())
         self.first_code = format_verification_code(policy.digest)
         if self._yes and self._code is None and not waits:
-            return proposal  # A script must be able to collect the code before anyone signs.
+            return False  # A script must be able to collect the code before anyone signs.
 
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
@@ -207,9 +216,9 @@ class JoinConfirmation:
         self._shown = policy.digest
 
         if signs:
-            proposal = sign_proposal(proposal, agent.open_signing_key(), None)
-            agent.transport.put_proposal(proposal)
-        return proposal
+            signed = sign_proposal(proposal, agent.open_signing_key(), None)
+            agent.transport.put_proposal(signed)
+        return signs
 
     def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:
         screen = self._screen

@@ -115,6 +115,25 @@ def test_an_administrator_whose_key_is_unusable_gets_a_new_one_at_the_prompts(te
     assert team.state("1.0") == "approved"
 
 
+def test_join_does_not_wait_for_someone_who_signed_during_the_prompt(team: ProcessOrg) -> None:
+    people = "--signer alice=engineering --signer bob=security"
+    place = f"--address {team.address} --listen {team.address}"
+    created = team.run(OPERATOR, f"coordinator init acme --product widget {people} {place} --json").json
+    team.serve()
+    for name, invitation in created["invitations"].items():
+        team.run(name, f"join {invitation} {NEW_KEY} --yes --no-wait")
+    code = eventually(lambda: team.run("alice", "join --yes --no-wait --json").json["code"])
+
+    bob = RunningExample(team, "bob", Example("quorumseal join"))
+    eventually(lambda: "press Enter to cancel" in bob.printed)
+    team.run("alice", f"join --yes --no-wait --code '{code}'")
+    bob.type("yes")
+    screen = bob.finish()
+
+    assert "The organization acme is set up" in screen
+    assert "Waiting for" not in screen
+
+
 def test_the_setup_continues_without_someone_who_is_away(team: ProcessOrg) -> None:
     people = " ".join(f"--signer {name}=engineering" for name in ("alice", "bob", "carol", "dave"))
     place = f"--address {team.address} --listen {team.address}"
