@@ -185,7 +185,8 @@ def _print_instructions(setup: KeySetupResult, product: str, directory: Path) ->
 
     names = all_of([Path(file).name for file in setup.public_files])
     for_consumers = (
-        f"Give your users {names} from {shell_quote(str(directory))} once. To verify the signature in "
+        f"Give your users {names} from {shell_quote(str(directory))} once, through a channel that is "
+        f"separate from your downloads. They keep these files in {_USERS_KEYS}. To verify the signature in "
         f'{product}@VERSION.signatures, which "quorumseal fetch" downloads, they run one of these:'
     )
     _print_lines(screen, for_consumers, setup.consumers.values())
@@ -199,6 +200,8 @@ def _print_lines(screen: Screen, heading: str, lines: Iterable[str]) -> None:
         screen.command("", line)
 
 
+_USERS_KEYS: Final = "~/keys"
+"""Where users keep the public key. If it were next to the downloads, a mirror could overwrite it."""
 COMPARE_FILES: Final = 'sum=$(sha256sum -t "$FILE") && grep -xF "$sum" SHA256SUMS'
 """Unlike ``sha256sum --check --ignore-missing``, this command fails for a file that is not listed."""
 
@@ -208,16 +211,16 @@ def verify_commands(organization: str, key: PublicKey) -> dict[str, str]:
 
     The GPG command uses ``gpgv`` with a dedicated keyring, because ``gpg --verify`` accepts any imported key.
     """
-    name = organization
+    stem = f"{_USERS_KEYS}/{organization}"
     if key.scheme is Scheme.ED25519:
-        openssl = f"pkeyutl -verify -pubin -inkey {name}.pem -rawin -sigfile SHA256SUMS.sig -in SHA256SUMS"
+        openssl = f"pkeyutl -verify -pubin -inkey {stem}.pem -rawin -sigfile SHA256SUMS.sig -in SHA256SUMS"
     else:
-        openssl = f"dgst -sha256 -verify {name}.pem -signature SHA256SUMS.sig SHA256SUMS"
+        openssl = f"dgst -sha256 -verify {stem}.pem -signature SHA256SUMS.sig SHA256SUMS"
 
     return {
-        "gpg": f"gpg --dearmor <{name}.asc >{name}.gpg && "
-        f"gpgv --keyring ./{name}.gpg SHA256SUMS.asc SHA256SUMS",
-        "ssh-keygen": f"ssh-keygen -Y verify -f {name}.ssh -I {name} -n {NAMESPACE} "
+        "gpg": f"gpg --dearmor <{stem}.asc >{stem}.gpg && "
+        f"gpgv --keyring {stem}.gpg SHA256SUMS.asc SHA256SUMS",
+        "ssh-keygen": f"ssh-keygen -Y verify -f {stem}.ssh -I {organization} -n {NAMESPACE} "
         "-s SHA256SUMS.ssh.sig <SHA256SUMS",
         "openssl": f"openssl {openssl}",
     }

@@ -2,6 +2,7 @@
 """Runs the instructions about SBOMs with the real Syft, the real cosign, and both verifiers."""
 
 import json
+import shutil
 from base64 import b64decode
 from pathlib import Path
 from subprocess import PIPE
@@ -76,7 +77,7 @@ def test_the_sbom_of_a_wheel_is_reviewed_and_signed_by_a_threshold_key(
     team: ProcessOrg, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     org = ThresholdOrg(team)
-    team.copy_to("consumer", org.set_up() / "acme.pem")
+    shutil.copytree(org.set_up(), team.computer("consumer") / "keys")
 
     for version in ("1.0", "1.1"):
         guide = Guide(PAGE, team)

@@ -71,8 +71,10 @@ def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team
     for command in ("request", "approve", "approve"):
         answer(guide.start("you", f"quorumseal {command}"), "yes")
     eventually(lambda: re.search("Delivered|Could not deliver", agents[-1].printed))
-    for command in ("quorumseal fetch", "cp", "gpg ", "gpgv", "sha256sum", "cosign", "cosign"):
+    for command in ("quorumseal fetch", "cp", "cp", "gpg ", "gpgv", "sha256sum"):
         guide.run("you", command)
+    for command in ("trusted-root", "verify-blob-attestation", "verify"):
+        guide.run("you", f"cosign {command}")
 
     guide.run("you", "quorumseal policy show")
     guide.run("you", "sed")

@@ -30,5 +30,8 @@ def accepts(line: str, directory: Path) -> bool:
 
 
 def pin(label: str, directory: Path) -> None:
+    """Save a key's public files where the manual's commands expect them, if ``directory`` is the home."""
+    keys = directory / "keys"
+    keys.mkdir(exist_ok=True)
     for name, data in public_files("acme", secret(label)).items():
-        (directory / name).write_bytes(data)
+        (keys / name).write_bytes(data)

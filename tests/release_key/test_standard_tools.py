@@ -10,11 +10,15 @@ from pathlib import Path
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import IN_TOTO
+from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.release_key.platform_statement import write_statement
+from quorumseal.release_key.signatures import RELEASED_FILES
 from signer_agent.release_key.create_command import COMPARE_FILES, verify_commands
 from tests.harness.documents import GOOD, MINUTE, subject
 from tests.harness.grpc_org import now
+from tests.harness.keys import secret
 from tests.release_key.consumer_commands import FILE, MANUAL, accepts, pin, recipe_with
 from tests.release_key.harness import IMAGE, ReleaseKeyHarness
 
@@ -102,6 +106,27 @@ def test_a_standard_tool_refuses_an_image_in_place_of_a_file(
     assert not accepts(recipe_with(tool), tmp_path)
 
 
+@SLOW
+@pytest.mark.skipif(not shutil.which("cosign"), reason="stock tools, for lack of cosign")
+def test_the_cosign_command_refuses_a_legacy_bundle_that_brings_its_own_key(tmp_path: Path) -> None:
+    """Without ``--trusted-root``, cosign 3.0.4 prefers the key in such a bundle (GHSA-fx35-mq7g-6g98)."""
+    forger = secret("mallory/release/p256")
+    file = subject(FILE, b"evil").to_json()
+    statement = {"_type": IN_TOTO, "subject": [file], "predicateType": RELEASED_FILES, "predicate": {}}
+    envelope = sign_payload(json.dumps(statement).encode(), forger)
+    bundle = {
+        "base64Signature": encode_base64(json.dumps(envelope.to_json()).encode()),
+        "cert": encode_base64(forger.public.to_pem()),
+    }
+
+    pin("release", tmp_path)
+    (tmp_path / "files.sigstore.json").write_text(json.dumps(bundle))
+    (tmp_path / FILE).write_bytes(b"evil")
+
+    assert not accepts(recipe_with("cosign"), tmp_path)
+    assert not accepts(f"{recipe_with('cosign')} {FILE}", tmp_path)
+
+
 def test_no_statement_of_a_release_key_has_the_sha256_of_a_file_as_a_subject(tmp_path: Path) -> None:
     """``cosign verify`` would accept such a file as the manifest of an image."""
     host = ReleaseKeyHarness(tmp_path)
@@ -147,7 +172,7 @@ def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: P
     def copies(by: str, tag: str) -> bool:
         pin(by, tmp_path)
         identity = {"type": "exactReference", "dockerReference": f"registry.acme.example/widget:{tag}"}
-        demand = {"type": "sigstoreSigned", "keyPath": "acme.pem", "signedIdentity": identity}
+        demand = {"type": "sigstoreSigned", "keyPath": "keys/acme.pem", "signedIdentity": identity}
         (tmp_path / "policy.json").write_text(json.dumps({"default": [demand]}))
         return accepts("skopeo --policy policy.json copy dir:. dir:copy", tmp_path)
 

@@ -28,10 +28,11 @@ def test_the_setup_steps_that_create_prints_work_and_a_revocation_withdraws_the_
     eventually(published.exists)
     team.publish("widget@1.0")
     shutil.copytree(downloads / published.name, downloads, dirs_exist_ok=True)
+    (downloads / "keys").mkdir()
     for path in (team.computer("keeper") / "quorumseal-release-key").glob("acme.*"):
-        team.copy_to("consumer", path)
+        shutil.copy(path, downloads / "keys")
     script = "\n".join([*checks[-3:], compare[-1]])
-    environment = {"PATH": "/usr/bin:/bin", "GNUPGHOME": str(downloads), "FILE": "widget-1.0.tar.gz"}
+    environment = {"PATH": "/usr/bin:/bin", "HOME": str(downloads), "FILE": "widget-1.0.tar.gz"}
     subprocess.run(["sh", "-ec", script], cwd=downloads, env=environment, check=True)
 
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
