@@ -119,7 +119,7 @@ def run(options: Options) -> int:
         policy=write_release_key(listed),
         settings=f"[{TABLE}]\ncommand = {json.dumps(command, ensure_ascii=False)}\n",
         public_files=public_paths,
-        consumers=verify_commands(organization, key.public),
+        consumers=verify_commands(organization, product, key.public),
     )
 
     if options.json:
@@ -186,8 +186,9 @@ def _print_instructions(setup: KeySetupResult, product: str, directory: Path) ->
     names = all_of([Path(file).name for file in setup.public_files])
     for_consumers = (
         f"Give your users {names} from {shell_quote(str(directory))} once, through a channel that is "
-        f"separate from your downloads. They keep these files in {_USERS_KEYS}. To verify the signature in "
-        f'{product}@VERSION.signatures, which "quorumseal fetch" downloads, they run one of these:'
+        f"separate from your downloads. They keep these files in {_USERS_KEYS}/{product}. "
+        f'To verify the signature in {product}@VERSION.signatures, which "quorumseal fetch" downloads, '
+        "they run one of these:"
     )
     _print_lines(screen, for_consumers, setup.consumers.values())
     _print_lines(screen, "To then verify a file, they set FILE to its name and run:", [COMPARE_FILES])
@@ -201,17 +202,17 @@ def _print_lines(screen: Screen, heading: str, lines: Iterable[str]) -> None:
 
 
 _USERS_KEYS: Final = "~/keys"
-"""Where users keep the public key. If it were next to the downloads, a mirror could overwrite it."""
+"""Where users keep each product's public key. Next to the downloads, a mirror could overwrite it."""
 COMPARE_FILES: Final = 'sum=$(sha256sum -t "$FILE") && grep -xF "$sum" SHA256SUMS'
 """Unlike ``sha256sum --check --ignore-missing``, this command fails for a file that is not listed."""
 
 
-def verify_commands(organization: str, key: PublicKey) -> dict[str, str]:
+def verify_commands(organization: str, product: str, key: PublicKey) -> dict[str, str]:
     """Return the command that verifies the signature of ``SHA256SUMS`` with each tool, by tool name.
 
     The GPG command uses ``gpgv`` with a dedicated keyring, because ``gpg --verify`` accepts any imported key.
     """
-    stem = f"{_USERS_KEYS}/{organization}"
+    stem = f"{_USERS_KEYS}/{product}/{organization}"
     if key.scheme is Scheme.ED25519:
         openssl = f"pkeyutl -verify -pubin -inkey {stem}.pem -rawin -sigfile SHA256SUMS.sig -in SHA256SUMS"
     else:

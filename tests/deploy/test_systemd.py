@@ -289,5 +289,5 @@ def test_holders_under_the_agent_unit_create_a_threshold_key_and_sign(acme: Depl
     signatures = f"{TEAM}/widget@2.0.signatures"
     acme.lab.wait_for(f"{acme.signers.command('alice', 'fetch widget@2.0')}; ls {signatures}/SHA256SUMS.sig")
     verify = command("how-to/verify-with-other-tools.md", "openssl pkeyutl")
-    acme.lab.run(f"mkdir -p ~/keys; cp {OFFSITE}/acme.pem ~/keys")
+    acme.lab.run(f"mkdir -p ~/keys/widget; cp {OFFSITE}/acme.pem ~/keys/widget")
     acme.lab.run(f"cd {signatures}; {verify}; grep widget-2.0.txt SHA256SUMS")

@@ -77,7 +77,7 @@ def test_the_sbom_of_a_wheel_is_reviewed_and_signed_by_a_threshold_key(
     team: ProcessOrg, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     org = ThresholdOrg(team)
-    shutil.copytree(org.set_up(), team.computer("consumer") / "keys")
+    shutil.copytree(org.set_up(), team.computer("consumer") / "keys/widget")
 
     for version in ("1.0", "1.1"):
         guide = Guide(PAGE, team)

@@ -31,7 +31,7 @@ def accepts(line: str, directory: Path) -> bool:
 
 def pin(label: str, directory: Path) -> None:
     """Save a key's public files where the manual's commands expect them, if ``directory`` is the home."""
-    keys = directory / "keys"
-    keys.mkdir(exist_ok=True)
+    keys = directory / "keys/widget"
+    keys.mkdir(parents=True, exist_ok=True)
     for name, data in public_files("acme", secret(label)).items():
         (keys / name).write_bytes(data)

@@ -50,7 +50,7 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
     )
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
         (tmp_path / name).write_bytes(data)
-    printed = verify_commands("acme", keeper.key.public).get(tool)
+    printed = verify_commands("acme", "widget", keeper.key.public).get(tool)
     if printed is not None:
         assert printed in MANUAL
         assert COMPARE_FILES in MANUAL
@@ -172,7 +172,7 @@ def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: P
     def copies(by: str, tag: str) -> bool:
         pin(by, tmp_path)
         identity = {"type": "exactReference", "dockerReference": f"registry.acme.example/widget:{tag}"}
-        demand = {"type": "sigstoreSigned", "keyPath": "keys/acme.pem", "signedIdentity": identity}
+        demand = {"type": "sigstoreSigned", "keyPath": "keys/widget/acme.pem", "signedIdentity": identity}
         (tmp_path / "policy.json").write_text(json.dumps({"default": [demand]}))
         return accepts("skopeo --policy policy.json copy dir:. dir:copy", tmp_path)
 

@@ -28,9 +28,9 @@ def test_the_setup_steps_that_create_prints_work_and_a_revocation_withdraws_the_
     eventually(published.exists)
     team.publish("widget@1.0")
     shutil.copytree(downloads / published.name, downloads, dirs_exist_ok=True)
-    (downloads / "keys").mkdir()
+    (downloads / "keys/widget").mkdir(parents=True)
     for path in (team.computer("keeper") / "quorumseal-release-key").glob("acme.*"):
-        shutil.copy(path, downloads / "keys")
+        shutil.copy(path, downloads / "keys/widget")
     script = "\n".join([*checks[-3:], compare[-1]])
     environment = {"PATH": "/usr/bin:/bin", "HOME": str(downloads), "FILE": "widget-1.0.tar.gz"}
     subprocess.run(["sh", "-ec", script], cwd=downloads, env=environment, check=True)

@@ -46,7 +46,6 @@ def test_the_commands_of_a_guide_print_what_it_shows(page: str, tmp_path: Path) 
     directory = shutil.copytree(EXAMPLES, tmp_path / "examples")
     guide = (DOCS / page).read_text()
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-    environment["HOME"] = str(tmp_path)
 
     def transcript(block: re.Match[str]) -> str:
         text = ""

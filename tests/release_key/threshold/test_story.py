@@ -75,14 +75,14 @@ def test_standard_tools_accept_a_threshold_signature_and_refuse_other_files_imag
         recipe_with("cosign"),
         *(f"{line} && FILE={FILE} && {COMPARE_FILES}" for line in for_checksums),
     ]
-    for_image = f"cosign verify --key keys/acme.pem --insecure-ignore-tlog {repository}"
+    for_image = f"cosign verify --key keys/widget/acme.pem --insecure-ignore-tlog {repository}"
 
     def accepted(lines: list[str]) -> list[str]:
         return [line for line in lines if accepts(line, consumer)]
 
     pin("mallory/release", consumer)
     assert accepted([*for_file, f"{for_image}:1.0"]) == []
-    shutil.copytree(public_keys, consumer / "keys", dirs_exist_ok=True)
+    shutil.copytree(public_keys, consumer / "keys/widget", dirs_exist_ok=True)
     assert accepted([*for_file, f"{for_image}:1.0"]) == [*for_file, f"{for_image}:1.0"]
 
     (consumer / FILE).write_text("evil\n")
