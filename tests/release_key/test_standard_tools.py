@@ -139,7 +139,7 @@ def test_no_statement_of_a_release_key_has_the_sha256_of_a_file_as_a_subject(tmp
         json.loads(write_statement(request, [file], host.key)),
     ]
 
-    digests = set()
+    digests: set[str | None] = set()
     for envelope in envelopes:
         statement = json.loads(b64decode(envelope["payload"]))
         digests.update(listed["digest"].get("sha256") for listed in statement["subject"])
