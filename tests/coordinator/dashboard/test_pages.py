@@ -20,9 +20,9 @@ from tests.coordinator.dashboard.harness import (
     showing,
 )
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
-from tests.harness.documents import DAY, MINUTE, names, need, signer, subject
+from tests.harness.documents import DAY, MINUTE, approval, names, need, signer, subject
 from tests.harness.findings import org_with_findings
-from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg
 from tests.harness.publishers import with_targets
 
 
@@ -236,6 +236,20 @@ def test_labels_keep_their_capitals_and_a_fast_approval_does_not_take_no_time() 
     assert "Status URL" in people
     assert "under 1 min for 1 regular release" in releases
     assert "engineering 1 of 1 security 1 of 1 the end of the veto window 10 min" in releases
+
+
+def test_a_request_whose_commit_is_withheld_does_not_ask_for_more_approvals() -> None:
+    org = org_with_findings(at=FOUNDED)
+    request = org.submit_request()
+    for name in ("alice", "dan"):
+        signed = approval(name, request, org.now, ROLES, "", notes=org.decision_notes())
+        org.force("statement", signed.to_json(), request)
+
+    with showing(org) as pages:
+        text = pages.get("/releases/widget/1.0").text
+
+    assert "The coordinator has yet to log the result." in text
+    assert "more approval" not in text
 
 
 def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() -> None:
