@@ -19,7 +19,7 @@ from tests.harness.keys import secret
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(not shutil.which("cosign"), reason="no stock tool read approvals, for lack of cosign"),
+    pytest.mark.skipif(not shutil.which("cosign"), reason="standard tools, for lack of cosign"),
 ]
 
 OTHER_KEYS = {

@@ -22,7 +22,7 @@ MAX_WARNING_DETAILS: Final = 16
 MAX_LISTED_FILES: Final = 2_000
 MAX_LISTED_COMPONENTS: Final = 10
 MAX_FINDING_CHARS: Final = 200
-MAX_FINDINGS_BYTES: Final = 256 << 10
+MAX_FINDINGS_BYTES: Final = MAX_TEXT_BYTES
 COLLEAGUE_WARNED: Final = "colleague-warned"
 """The code of the finding with which an approver acknowledges warnings that only other signers reported."""
 BY_MACHINE: Final = "by-machine"
@@ -144,7 +144,7 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
 def _is_too_large(findings: tuple[Finding, ...]) -> bool:
     content = write_file(Findings(findings=findings))
-    return SALT_BYTES + len(content) > MAX_TEXT_BYTES
+    return SALT_BYTES + len(content) > MAX_FINDINGS_BYTES
 
 
 def _without_components(finding: Finding) -> Finding:

@@ -210,8 +210,9 @@ def record_requests(
             tally = count(ceremony, ceremony.policy, void)
             invited = {}
 
-        is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
-        partner = find_partner(ceremony_state, ceremonies) if request.action is Action.BREAK_GLASS else None
+        is_emergency = request.action is Action.BREAK_GLASS
+        is_open_emergency = is_emergency and end_reason is None
+        partner = find_partner(ceremony_state, ceremonies) if is_emergency else None
         vetoed_by, overrides = _sort_vetoers(ceremony_state, state, history)
         yield RequestRecord(
             digest=request.digest,

@@ -185,6 +185,7 @@ class JoinConfirmation:
             has_just_signed = self._sign(proposal, waits=waits)
             if has_just_signed:
                 # Others may have signed while this person was at the prompt, so the proposal is outdated.
+                # This happens only once, because _sign never signs again.
                 return self._poll(waits=waits)
 
         self._step = "sign"

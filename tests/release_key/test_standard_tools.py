@@ -43,7 +43,7 @@ def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_
     tmp_path: Path, tool: str, label: str
 ) -> None:
     if shutil.which(tool) is None:
-        pytest.skip(f"stock tools, for lack of {tool}")
+        pytest.skip(f"standard tools, for lack of {tool}")
     keeper = ReleaseKeyHarness(tmp_path, label, at=now() - 10 * MINUTE)
     asked = keeper.org.release(
         artifacts=(subject("linux/widget", b"elf"), subject("sbom.cdx.json", SBOM), subject(FILE))
@@ -91,7 +91,7 @@ def test_a_standard_tool_refuses_an_image_in_place_of_a_file(
     tmp_path: Path, tool: str, image_content: bytes
 ) -> None:
     if shutil.which(tool) is None:
-        pytest.skip(f"stock tools, for lack of {tool}")
+        pytest.skip(f"standard tools, for lack of {tool}")
 
     host = ReleaseKeyHarness(tmp_path)
     image = replace(subject(FILE, image_content), uri=IMAGE.uri)
@@ -107,7 +107,7 @@ def test_a_standard_tool_refuses_an_image_in_place_of_a_file(
 
 
 @SLOW
-@pytest.mark.skipif(not shutil.which("cosign"), reason="stock tools, for lack of cosign")
+@pytest.mark.skipif(not shutil.which("cosign"), reason="standard tools, for lack of cosign")
 def test_the_cosign_command_refuses_a_legacy_bundle_that_brings_its_own_key(tmp_path: Path) -> None:
     """Without ``--trusted-root``, cosign 3.0.4 prefers the key in such a bundle (GHSA-fx35-mq7g-6g98)."""
     forger = secret("mallory/release/p256")
@@ -124,6 +124,8 @@ def test_the_cosign_command_refuses_a_legacy_bundle_that_brings_its_own_key(tmp_
     (tmp_path / FILE).write_bytes(b"evil")
 
     assert not accepts(recipe_with("cosign"), tmp_path)
+
+    # Only --trusted-root stops the forgery if the user also passes the file.
     assert not accepts(f"{recipe_with('cosign')} {FILE}", tmp_path)
 
 
@@ -149,7 +151,7 @@ def test_no_statement_of_a_release_key_has_the_sha256_of_a_file_as_a_subject(tmp
 
 
 @SLOW
-@pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for lack of skopeo")
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="standard tools, for lack of skopeo")
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
     """skopeo verifies with podman's library. The image is in a directory, so no registry is needed."""

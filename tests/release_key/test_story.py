@@ -16,7 +16,7 @@ from tests.release_key.harness import set_up_release_key
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for lack of gpgv")
+@pytest.mark.skipif(not shutil.which("gpgv"), reason="standard tools, for lack of gpgv")
 def test_the_setup_steps_that_create_prints_work_and_a_revocation_withdraws_the_signatures(
     team: ProcessOrg,
 ) -> None:
