@@ -196,19 +196,20 @@ def _draw_saved_release(context: CommandContext, record: ReleaseRecord, saved: _
     screen = context.screen
     text = f"Downloaded and verified {shell_quote(saved.bundle)} and {shell_quote(saved.status)}."
     screen.say(Severity.PROVED, text)
-
-    severity, _ = verdict_line(record, context.viewer)
-    if severity is not Severity.PROVED or record.next_steps:
-        draw_verdict(screen, record, context.viewer, list_remarks(record))
     if saved.signatures:
         name = shell_quote(saved.signatures)
         screen.say(Severity.FACT, f"Also downloaded {name}, for verification with other tools.")
 
-    if not is_being_stopped(record):
+    may_distribute = not is_being_stopped(record)
+    if may_distribute:
         which = "all of these" if saved.signatures else "both"
         screen.add(f"Distribute {which} files together with the release files.")
-        if saved.outdated_targets:
-            screen.say(Severity.WARNING, _explain_replacement(saved.outdated_targets, saved.bundle))
+
+    severity, _ = verdict_line(record, context.viewer)
+    if severity is not Severity.PROVED or record.next_steps:
+        draw_verdict(screen, record, context.viewer, list_remarks(record))
+    if may_distribute and saved.outdated_targets:
+        screen.say(Severity.WARNING, _explain_replacement(saved.outdated_targets, saved.bundle))
     if saved.signing_delay is not None:
         screen.say(Severity.WARNING, _explain_missing_signatures(record, saved.signing_delay))
 

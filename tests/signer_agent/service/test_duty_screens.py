@@ -51,6 +51,15 @@ def test_an_interrupted_hold_is_visible_and_its_release_has_no_check_mark(
     assert "✓ widget" not in text
 
 
+def test_fetch_says_which_files_to_distribute_before_it_reports_anything_else(people: CliOrg) -> None:
+    people.org.release(action="break-glass")
+
+    text = people.run("carol", "fetch widget@1.0").text
+
+    assert "status.json. Distribute both files" in text
+    assert "widget 1.0 is valid only until" in text
+
+
 def test_doctor_repeats_an_interrupted_request_but_not_an_open_one(people: CliOrg) -> None:
     people.org.submit_request("alice")
     people.org.change()
