@@ -216,7 +216,9 @@ def target_text(target: Target) -> str:
         when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
         sentences = [f"When {when}, {target.publisher} delivers {files}{place}."]
         if target.break_glass:
-            sentences.append("Emergency releases are published too, which cannot be undone.")
+            sentences.append(
+                "If the rules allow emergency releases, those are published too, which cannot be undone."
+            )
         else:
             sentences.append("Emergency releases are not published there.")
 

@@ -141,7 +141,9 @@ def test_machines_jobs_and_targets_are_always_shown() -> None:
         *("People", "Machine signer", "Machine signer", "Releases", "Break-glass", "Withdrawal"),
         *("Target", "CI job", "CI accounts", "Changes"),
     ]
-    assert dict(rows)["Target"].endswith("Emergency releases are published too, which cannot be undone.")
+    assert dict(rows)["Target"].endswith(
+        "emergency releases, those are published too, which cannot be undone."
+    )
 
 
 def test_every_setting_has_a_case_in_which_it_differs() -> None:

@@ -37,7 +37,7 @@ publisher = "ci"
 TARGET = (
     "When a release is approved, ci delivers widget-{version}.tar.gz of widget to "
     "pypi:widget https://pypi.acme.example/simple. "
-    "Emergency releases are published too, which cannot be undone."
+    "If the rules allow emergency releases, those are published too, which cannot be undone."
 )
 
 
