@@ -13,6 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from quorumseal.cli.prompts import declined, is_confirmed
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
@@ -21,6 +22,7 @@ from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import (
     enroll,
@@ -111,6 +113,21 @@ def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
     return own_keys(agent)
 
 
+def find_pending_key_source(agent: Agent) -> str | None:
+    """Return the ``next_key`` setting, unless the policy is known to list that key."""
+    source = agent.settings.next_key
+    listed = keyring_of(agent.state.policy).keys_of(agent.settings.name)
+    if source is None or find_key(source) in listed:
+        return None
+    return source
+
+
+def warn_of_pending_key(source: str, screen: Screen) -> None:
+    """Name the key that the ``next_key`` setting is about to lose."""
+    screen.say(Severity.WARNING, "You already have a new key that is waiting for the administrators.")
+    screen.command("If you continue, your agent forgets that key:", shell_quote(source))
+
+
 def replace_lost_key(
     agent: Agent, invitation: Invitation, choice: KeyOptions, screen: Screen, *, yes: bool
 ) -> None:
@@ -125,13 +142,21 @@ def replace_lost_key(
         fetch_needs_signing_key(invitation, settings.read_certificate())
 
     screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
+
+    # Anyone with a copy of the log can forge an invitation, which must not silently undo a key rotation.
+    pending = find_pending_key_source(agent)
+    new_source = choice.source or str(file)
+    if pending is not None and pending != new_source:
+        warn_of_pending_key(pending, screen)
+        if not yes and not is_confirmed("replace that key"):
+            raise declined()
+
     with undoing_refused_enrollment(agent.home, invitation, f"{file.name} *.second.key"):
         choice = replace(choice, passphrase_file=settings.passphrase_file)
         chosen = choose_key(choice, file, screen, yes=yes)
         new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
         enroll(agent, invitation, new_key)
 
-    listed = keyring_of(agent.state.policy).keys_of(settings.name)
-    has_taken_over = settings.next_key is not None and find_key(settings.next_key) in listed
+    has_taken_over = settings.next_key is not None and pending is None
     current = settings.next_key if has_taken_over else settings.key
     agent.settings = replace(settings, key=current, next_key=chosen.source)

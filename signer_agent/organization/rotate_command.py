@@ -40,6 +40,7 @@ from signer_agent.organization.key_selection import (
     choose_key,
     sign_enrollment,
 )
+from signer_agent.organization.rejoining import find_pending_key_source, warn_of_pending_key
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.startup import open_agent
 
@@ -92,6 +93,10 @@ def run(options: Options) -> int:
         screen.facts(
             [("Current key", fingerprint(current)), ("New key", fingerprint(new)), ("Agent key", agent_key)]
         )
+        pending = find_pending_key_source(agent)
+        becomes_next_key = not options.spare or new.id == current.id
+        if becomes_next_key and pending is not None and pending != chosen.source:
+            warn_of_pending_key(pending, screen)
         confirm(yes=options.yes)
         _enroll(agent, chosen, current, agent_file, is_spare=options.spare)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Invitations, replies, and failed attempts to join, with real processes and a real coordinator."""
 
+import os
 import re
 import signal
 from pathlib import Path
@@ -98,6 +99,37 @@ def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: Proc
     (team.computer("bob") / ".quorumseal/signing.key").unlink()
     team.release("1.1")
     assert team.run("bob", "join --json").json["reply"] is None
+
+
+def test_an_invitation_replaces_a_pending_key_only_after_naming_it_and_asking(team: ProcessOrg) -> None:
+    line = team.create_organization().invite("reset bob")
+    pending = Path(team.run("bob", "key rotate --no-passphrase --yes --json").json["source"]).name
+    before = files_of(team, "bob")
+
+    unconfirmed = team.run("bob", f"join {line} {NEW_KEY}", exit_code=None)
+    assert pending in files_of(team, "bob")["agent.toml"].decode()
+    assert unconfirmed.code == "usage.no_terminal"
+
+    keyboard, terminal = os.openpty()
+    with os.fdopen(keyboard, "wb", buffering=0) as keys, os.fdopen(terminal, "rb"):
+        process = team.spawn("bob", f"join {line} {NEW_KEY}", stdin=terminal)
+        eventually(lambda: keys.write(b"no\n") and process.poll() is not None, pause=0.2)
+    assert "Canceled" in team.finish(process, exit_code=3).text
+    assert files_of(team, "bob") == before
+
+    assert pending in team.confirm("bob", f"join {line} {NEW_KEY}").text
+    assert pending not in files_of(team, "bob")["agent.toml"].decode()
+
+
+def test_key_rotate_names_a_pending_key_only_if_it_replaces_that_key(team: ProcessOrg) -> None:
+    line = team.create_organization().invite("reset bob")
+    assert "forgets" not in team.run("bob", f"join {line} {NEW_KEY} --yes").text
+    [pending] = (team.computer("bob") / ".quorumseal").glob("signing-*.key")
+    rotate = "key rotate --no-passphrase --yes"
+
+    assert "forgets" not in team.run("bob", f"{rotate} --spare").text
+    assert pending.name in team.run("bob", rotate).text
+    assert "forgets" not in team.run("bob", rotate).text
 
 
 def test_an_administrator_whose_key_is_unusable_gets_a_new_one_at_the_prompts(team: ProcessOrg) -> None:
