@@ -95,7 +95,7 @@ class ChannelCursor(Document):
     position: int
     watched: tuple[str, ...]
     """The releases that may need more notifications, with the urgent releases first."""
-    scans: tuple[Scan, ...] | None = None
+    scans: tuple[Scan, ...] = ()
     """The releases that are not yet in ``watched``."""
 
 
@@ -200,7 +200,7 @@ class ChannelDispatcher:
             ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
             ceremonies += _find_vetoed(history, cursor.position, new_position)
             new_scans = list(scans_since(cursor.position, state, history)) if entries else []
-            affected, scans = read_page(new_scans, cursor.scans or (), state, history, is_busy=is_busy)
+            affected, scans = read_page(new_scans, cursor.scans, state, history, is_busy=is_busy)
 
         if entries:
             self._next_check.pop(_POLICY, None)
@@ -209,7 +209,7 @@ class ChannelDispatcher:
             self._unread_releases.clear()
             self._next_check.pop(_DUTIES, None)
 
-        cursor = replace(cursor, position=new_position, scans=scans or None)
+        cursor = replace(cursor, position=new_position, scans=scans)
         return self._watching(cursor, ceremonies, affected)
 
     def _is_busy(self, cursor: ChannelCursor) -> bool:

@@ -22,7 +22,7 @@ class ExportCursor(Document):
 
     position: int = 0
     due: tuple[str, ...] = ()
-    scans: tuple[Scan, ...] | None = None
+    scans: tuple[Scan, ...] = ()
     """The releases that are not yet in ``due``."""
     acceptances: frozenset[Digest] | None = None
     """The value of ``ReleaseExporter.acceptances`` when the last scan for refused releases was queued."""

@@ -83,8 +83,7 @@ class ReleaseExporter:
 
         new_acceptances = self.acceptances.difference(cursor.acceptances or ())
         if new_acceptances:
-            scans = cursor.scans or ()
-            cursor = replace(cursor, acceptances=self.acceptances, scans=(*scans, Scan()))
+            cursor = replace(cursor, acceptances=self.acceptances, scans=(*cursor.scans, Scan()))
         if has_news or cursor.scans:
             cursor = self._advance(cursor)
 
@@ -118,7 +117,7 @@ class ReleaseExporter:
         is_busy = len(set(cursor.due) - self._retries.keys()) >= MAX_PAGE_RELEASES
         with self._context.log() as (state, history):
             new_scans = list(scans_since(cursor.position, state, history))
-            touched, scans = read_page(new_scans, cursor.scans or (), state, history, is_busy=is_busy)
+            touched, scans = read_page(new_scans, cursor.scans, state, history, is_busy=is_busy)
 
         due = tuple(dict.fromkeys([*touched, *cursor.due]))
         overflow = due[MAX_BACKLOG_ITEMS:]
@@ -128,7 +127,7 @@ class ReleaseExporter:
         if overflow:
             # The releases that do not fit are found again by a later scan of everything.
             scans += (Scan(),)
-        return replace(cursor, position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans or None)
+        return replace(cursor, position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans)
 
     def _attempt(self, release: str) -> bool:
         retry_at, pause = self._retries.get(release, (0, WAIT_SECONDS))

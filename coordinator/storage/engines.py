@@ -26,9 +26,7 @@ from coordinator.storage.errors import RESTORE, CannotWriteError, StorageFailedE
 from coordinator.storage.postgresql import WRITE_MUTEX, WRITE_TIMEOUTS, PostgresConnections
 from coordinator.storage.private_files import open_private_file
 from coordinator.storage.sqlite import sqlite_engine
-from coordinator.storage.tables import check_upgradable
 from quorumseal.errors import UserFacingError
-from quorumseal.system.sqlite_files import find_schema_version
 
 MAX_READ_CONNECTIONS: Final = 8
 _PROBE_BYTES: Final = 256 << 10
@@ -58,8 +56,6 @@ class Engines:
             self._writes = pool(WRITE_TIMEOUTS, pool_size=4)
             self._reads = pool({}, pool_size=MAX_READ_CONNECTIONS, isolation_level="REPEATABLE READ")
         else:
-            # This check comes first, because even opening a connection can modify the file.
-            check_upgradable(find_schema_version(self.file, "SELECT version FROM identity"))
             _create_file(self.file)
             # With a single connection, threads queue in the pool instead of polling in SQLite's busy handler.
             self._writes = sqlite_engine(self.url, connections=1, query_only=False)

@@ -24,7 +24,7 @@ FORMAT: Final = 1
 VERSION: Final = 4
 """The schema version. It also covers the formats of labels, key-value items, and the snapshot."""
 OLDEST_VERSION: Final = 4
-"""The oldest schema that can be upgraded. Only early release candidates wrote older ones."""
+"""The first schema version, from which the migrations start."""
 
 metadata: Final = MetaData(naming_convention={"pk": "%(table_name)s_key"})
 # SQLite uses a primary key as the row ID only if the column's type is exactly INTEGER.
@@ -124,10 +124,9 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
         raise incomplete()
     columns = select(identity.c.format, identity.c.version, identity.c.organization)
     row = connection.execute(columns).first()
-    if row is None or row.version < 1:
+    if row is None or row.version < OLDEST_VERSION:
         raise incomplete()
 
-    check_upgradable(row.version)
     if row.format != FORMAT or row.version > VERSION:
         raise newer_database()
     if expected is not None and row.organization != expected:
@@ -143,16 +142,6 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
     if not required <= existing or not _ends_at_its_head(connection):
         raise incomplete()
     return str(row.organization)
-
-
-def check_upgradable(version: int | None) -> None:
-    """Refuse a schema version for which there is no migration."""
-    if version in range(1, OLDEST_VERSION):
-        raise UserFacingError(
-            "coordinator.database_format",
-            "this database or backup is from an earlier release candidate, and cannot be upgraded",
-            "It was not changed. Use the version that wrote it, or create a new organization.",
-        )
 
 
 def newer_database() -> UserFacingError:

@@ -4,6 +4,5 @@
 ``files`` reads regular files up to a maximum size and writes files atomically. ``settings`` builds on it to
 load the TOML settings of the coordinator and the agent. ``http_client`` sends requests to untrusted servers,
 and enforces one deadline for each whole request. ``address_checks`` keeps requests out of private networks.
-``services`` runs background threads, and ``sqlite_files`` reads the version of a database. ``libraries``
-reports which of Quorumseal's dependencies are missing.
+``services`` runs background threads, and ``libraries`` reports which dependencies are missing.
 """

@@ -395,5 +395,4 @@ def _matches_any(code: str, policies: Iterable[Policy]) -> bool:
 
 def _mismatch(subject: str, next_step: str) -> UserFacingError:
     reason = f"The verification code of the coordinator's {subject} does not match the code that you provided"
-    versions = "Codes can also differ if you and your colleague run different versions of Quorumseal."
-    return UserFacingError("join.code", reason, f"{next_step} {versions}")
+    return UserFacingError("join.code", reason, next_step)

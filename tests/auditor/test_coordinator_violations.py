@@ -334,18 +334,6 @@ def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() 
     assert "incomplete" not in check(org).text
 
 
-def test_the_audit_reads_the_note_renews_but_does_not_state_its_claim_as_a_fact() -> None:
-    org = auditable_org()
-    request = org.submit_request()
-    org.approve(request, "alice", notes={"renews": request.digest})
-
-    (row,) = ask(org, "approvals")
-
-    assert row["renews"] == request.digest
-    assert "renew" not in row["message"]
-    assert ask(org, "violations") == []
-
-
 def test_the_cosignature_of_a_publisher_is_accepted_and_one_from_another_log_is_a_violation() -> None:
     org = auditable_org(**with_targets())
     side = branch_of(org)

@@ -19,6 +19,9 @@ import quorumseal
 from quorumseal.cli.main import main
 from tests.compatibility.freeze import freeze
 from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
+from tests.harness.consumer_dir import ConsumerDir
+from tests.harness.documents import approval
+from tests.harness.example_org import EVERY_ROLE, INITIAL_SIGNERS
 from tests.harness.fake_clock import set_clock
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.verifier_go.programs import PROJECT, programs
@@ -76,6 +79,18 @@ def test_saved_consumer_fixtures_still_verify_with_the_same_results(
 ) -> None:
     assert main(["verify", *words_for(frozen, version)]) == exit_code
     assert json.loads(capsys.readouterr().out).get("code") == code
+
+
+def test_a_bundle_still_verifies_if_its_approvals_have_the_removed_note_renews(tmp_path: Path) -> None:
+    downloads = ConsumerDir(tmp_path)
+    org = downloads.acme
+    request = org.submit_request(version="2.0")
+    for signer in INITIAL_SIGNERS.split():
+        signed = approval(signer, request, org.now, EVERY_ROLE, "scan", notes={"renews": request.digest})
+        org.log.add(request, signed, org.now)
+    downloads.put("widget@2.0.quorumseal.json", org.commit(request))
+
+    assert downloads.answer("widget.tar.gz --bundle widget@2.0.quorumseal.json") == (0, None)
 
 
 @pytest.mark.slow

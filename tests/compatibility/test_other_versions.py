@@ -3,10 +3,8 @@
 
 import os
 import shutil
-import sqlite3
 import subprocess
 import sys
-from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -104,52 +102,22 @@ def test_an_unrelated_module_named_coordinator_is_reported_and_never_imported(
     assert "Rename that module" in ended.stderr
 
 
-@pytest.mark.parametrize("has_crashed", [False, True])
-@pytest.mark.parametrize("command", ["list", "agent token", "key rotate --yes"])
-def test_an_agent_home_from_an_earlier_release_candidate_is_refused_and_left_unchanged(
-    command: str, has_crashed: bool, home: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    with closing(sqlite3.connect(home / "replica.sqlite")) as connection:
-        connection.execute("PRAGMA user_version = 5")
-        if has_crashed:  # In this copy, the version is only in the write-ahead log.
-            home = shutil.copytree(home, tmp_path / "crashed")
-    before = contents_of(home)
-    assert main([*command.split(), "--home", str(home)]) in (2, 3)
-    assert "from an earlier release candidate" in " ".join(capsys.readouterr().err.split())
-    changed = {path.name for path, _ in contents_of(home).items() ^ before.items()}
-    assert changed <= ({"replica.sqlite-shm"} if has_crashed else set())  # Any reader rebuilds this index.
-
-
-@pytest.mark.parametrize("command", ["list", "agent token", "key rotate --yes"])
-def test_an_agent_home_from_an_earlier_release_candidate_is_refused_even_without_its_replica(
-    command: str, home: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    settings = home / "agent.toml"
-    settings.write_text(settings.read_text().replace("format = 2", ""))
-    (home / "replica.sqlite").unlink()
-    before = contents_of(home)
-
-    assert main([*command.split(), "--home", str(home)]) in (2, 3)
-    assert "from an earlier release candidate" in " ".join(capsys.readouterr().err.split())
-    assert contents_of(home) == before
-
-
-def test_a_transfer_file_from_an_earlier_release_candidate_is_refused(tmp_path: Path) -> None:
+def test_a_transfer_file_in_a_newer_format_is_refused(tmp_path: Path) -> None:
     file = tmp_path / "log.transfer"
-    file.write_bytes(b'{"_type":"https://quorumseal.dev/parcel/v1"}\n{"item":"end"}\n')
+    file.write_bytes(b'{"_type":"https://quorumseal.dev/parcel/v3"}\n{"item":"end"}\n')
 
     with pytest.raises(UserFacingError, match="that this version can read"):
         list(read_transfer_file(str(file)))
 
 
 @pytest.mark.slow
-def test_an_enrollment_of_the_earlier_type_is_refused_and_leaves_the_invitation_usable(
+def test_an_enrollment_of_a_newer_type_is_refused_and_leaves_the_invitation_usable(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with open_process_org(tmp_path) as org:
         invitation = org.create_organization().invite("add dan security")
-        monkeypatch.setattr(Enrollment, "TYPE", "https://quorumseal.dev/enrollment/v1")
+        monkeypatch.setattr(Enrollment, "TYPE", "https://quorumseal.dev/enrollment/v3")
 
-        assert main(["join", invitation, *NEW_KEY.split(), "--yes", "--home", str(tmp_path / "old")]) == 3
+        assert main(["join", invitation, *NEW_KEY.split(), "--yes", "--home", str(tmp_path / "new")]) == 3
         assert "runs an incompatible version" in " ".join(capsys.readouterr().err.split())
         assert org.join("dan", invitation).reply.startswith("dan/")

@@ -1,31 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests how a release record presents unusual decisions and endings."""
 
-from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.timeline import ending_text
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.statements.notes import DecisionNotes
-from tests.harness.documents import rejection
-from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg
-
-
-def test_only_an_approval_with_readable_notes_can_claim_to_renew_another() -> None:
-    org = InMemoryOrg()
-    request = org.submit_request()
-    earlier = org.attach("An earlier approval.")
-    notes = DecisionNotes(renews=earlier).to_json()
-    org.approve(request, "alice", notes=notes)
-    org.submit(rejection("bob", request, org.now, ROLES, notes=notes))
-    approved, rejected = org.ceremony_state_of(request).decisions
-    unreadable = replace(approved.decision, notes={**notes, "future": 1})
-
-    attached = AttachmentSet({})
-
-    assert attached.renews(approved.decision) == earlier
-    assert attached.renews(rejected.decision) is None
-    assert attached.renews(unreadable) is None
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
 
 
 def test_the_timeline_says_that_a_veto_concerns_only_emergencies() -> None:

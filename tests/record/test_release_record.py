@@ -332,20 +332,6 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
     ]
 
 
-def test_the_note_renews_neither_changes_how_an_approval_is_shown_nor_hides_its_findings() -> None:
-    org = org_with_findings()
-    request = org.submit_request()
-    org.approve(request, "alice", notes=org.decision_notes(SCRIPT) | {"renews": FIRST_HEAD})
-    org.approve(request, "bob", notes={"renews": FIRST_HEAD})
-
-    record = org.record()
-
-    assert [event.description for event in record.timeline[1:]] == ["approved", "approved"]
-    assert not record.requests[0].approvals[0].is_renewed
-    assert {shared.finding for shared in record.findings} == {SCRIPT, MISSING_FINDINGS}
-    assert AttachmentSet({}).renews(org.ceremony_state_of(request).decisions[0].decision) == FIRST_HEAD
-
-
 def test_a_record_shows_the_most_advanced_of_two_equal_revocations() -> None:
     org = InMemoryOrg()
     release = org.release()

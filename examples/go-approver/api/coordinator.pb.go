@@ -3148,10 +3148,8 @@ type ReleaseRecord_Approval struct {
 	AcceptedWarnings []string `protobuf:"bytes,4,rep,name=accepted_warnings,json=acceptedWarnings,proto3" json:"accepted_warnings,omitempty"`
 	// The approver's comment, which is untrusted text.
 	Comment *string `protobuf:"bytes,5,opt,name=comment,proto3,oneof" json:"comment,omitempty"`
-	// Always false, because approvals are no longer renewed.
-	IsRenewed bool `protobuf:"varint,6,opt,name=is_renewed,json=isRenewed,proto3" json:"is_renewed,omitempty"`
 	// The kind of key that signed the approval.
-	KeyKind       *ReleaseRecord_KeyKind `protobuf:"bytes,7,opt,name=key_kind,json=keyKind,proto3" json:"key_kind,omitempty"`
+	KeyKind       *ReleaseRecord_KeyKind `protobuf:"bytes,6,opt,name=key_kind,json=keyKind,proto3" json:"key_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3219,13 +3217,6 @@ func (x *ReleaseRecord_Approval) GetComment() string {
 		return *x.Comment
 	}
 	return ""
-}
-
-func (x *ReleaseRecord_Approval) GetIsRenewed() bool {
-	if x != nil {
-		return x.IsRenewed
-	}
-	return false
 }
 
 func (x *ReleaseRecord_Approval) GetKeyKind() *ReleaseRecord_KeyKind {
@@ -3945,7 +3936,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"enrollment\x18\x01 \x01(\v2\x1b.quorumseal_api.v1.EnvelopeR\n" +
 	"enrollment\"$\n" +
 	"\x0eEnrollResponse\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xee\x1a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xcf\x1a\n" +
 	"\rReleaseRecord\x12\x18\n" +
 	"\aproduct\x18\x01 \x01(\tR\aproduct\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12/\n" +
@@ -4006,17 +3997,15 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tthreshold\x18\x02 \x01(\rR\tthreshold\x12G\n" +
 	"\tapprovals\x18\x03 \x03(\v2).quorumseal_api.v1.ReleaseRecord.ApprovalR\tapprovals\x12+\n" +
-	"\x11pending_approvers\x18\x04 \x03(\tR\x10pendingApprovers\x1a\xa9\x02\n" +
+	"\x11pending_approvers\x18\x04 \x03(\tR\x10pendingApprovers\x1a\x8a\x02\n" +
 	"\bApproval\x12\x16\n" +
 	"\x06signer\x18\x01 \x01(\tR\x06signer\x12\x1d\n" +
 	"\n" +
 	"by_passkey\x18\x02 \x01(\bR\tbyPasskey\x12*\n" +
 	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12+\n" +
 	"\x11accepted_warnings\x18\x04 \x03(\tR\x10acceptedWarnings\x12\x1d\n" +
-	"\acomment\x18\x05 \x01(\tH\x00R\acomment\x88\x01\x01\x12\x1d\n" +
-	"\n" +
-	"is_renewed\x18\x06 \x01(\bR\tisRenewed\x12C\n" +
-	"\bkey_kind\x18\a \x01(\v2(.quorumseal_api.v1.ReleaseRecord.KeyKindR\akeyKindB\n" +
+	"\acomment\x18\x05 \x01(\tH\x00R\acomment\x88\x01\x01\x12C\n" +
+	"\bkey_kind\x18\x06 \x01(\v2(.quorumseal_api.v1.ReleaseRecord.KeyKindR\akeyKindB\n" +
 	"\n" +
 	"\b_comment\x1a:\n" +
 	"\aKeyKind\x12\x12\n" +

@@ -28,7 +28,7 @@ const REQUEST_NOTES = optional({
   vetoes: optional(listOf(DIGEST, Infinity)),
 })
 const DECISION_NOTES = optional({
-  findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST), cancels: optional(flag => typeof flag == 'boolean'),
+  findings: optional(DIGEST), reason: optional(DIGEST), cancels: optional(flag => typeof flag == 'boolean'),
   organization: optional(NAME), product: optional(NAME),
 })
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */

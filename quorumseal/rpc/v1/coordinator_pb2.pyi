@@ -1605,7 +1605,6 @@ class ReleaseRecord(_message.Message):
         AT_FIELD_NUMBER: _builtins.int
         ACCEPTED_WARNINGS_FIELD_NUMBER: _builtins.int
         COMMENT_FIELD_NUMBER: _builtins.int
-        IS_RENEWED_FIELD_NUMBER: _builtins.int
         KEY_KIND_FIELD_NUMBER: _builtins.int
         signer: _builtins.str
         """The name of the approver."""
@@ -1613,8 +1612,6 @@ class ReleaseRecord(_message.Message):
         """Whether the approval was signed with a passkey."""
         comment: _builtins.str
         """The approver's comment, which is untrusted text."""
-        is_renewed: _builtins.bool
-        """Always false, because approvals are no longer renewed."""
         @_builtins.property
         def at(self) -> _timestamp_pb2.Timestamp:
             """When the approval was added to the log."""
@@ -1635,12 +1632,11 @@ class ReleaseRecord(_message.Message):
             at: _timestamp_pb2.Timestamp | None = ...,
             accepted_warnings: _abc.Iterable[_builtins.str] | None = ...,
             comment: _builtins.str | None = ...,
-            is_renewed: _builtins.bool = ...,
             key_kind: Global___ReleaseRecord.KeyKind | None = ...,
         ) -> None: ...
         _HasFieldArgType: _TypeAlias = _typing.Literal["_comment", b"_comment", "at", b"at", "comment", b"comment", "key_kind", b"key_kind"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["_comment", b"_comment", "accepted_warnings", b"accepted_warnings", "at", b"at", "by_passkey", b"by_passkey", "comment", b"comment", "is_renewed", b"is_renewed", "key_kind", b"key_kind", "signer", b"signer"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_comment", b"_comment", "accepted_warnings", b"accepted_warnings", "at", b"at", "by_passkey", b"by_passkey", "comment", b"comment", "key_kind", b"key_kind", "signer", b"signer"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         _WhichOneofReturnType__comment: _TypeAlias = _typing.Literal["comment"]  # noqa: Y015
         _WhichOneofArgType__comment: _TypeAlias = _typing.Literal["_comment", b"_comment"]  # noqa: Y015

@@ -2,12 +2,10 @@
 """Tests that upgrades are atomic, with an invented older schema and its migration."""
 
 import os
-import sqlite3
 import subprocess
 import sys
 import time
 from contextlib import closing
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -39,7 +37,6 @@ from coordinator.storage.postgresql import MAX_SILENCE_SECONDS, PROGRAM_NAME, WR
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
 from coordinator.storage.tables import VERSION, metadata
-from quorumseal.errors import UserFacingError
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY, START
 
@@ -199,35 +196,3 @@ def test_a_running_process_refuses_reads_and_writes_after_a_newer_version_upgrad
 def test_only_a_migration_loads_alembic() -> None:
     program = "import sys, coordinator.server.coordinator; sys.exit('alembic' in sys.modules)"
     subprocess.run([sys.executable, "-c", program], check=True)
-
-
-@pytest.mark.parametrize("version", [1, 2, 3])
-def test_a_database_or_backup_from_an_earlier_release_candidate_is_refused_and_left_unchanged(
-    database_url: str, tmp_path: Path, version: int
-) -> None:
-    Storage(database_url, "acme", create=True).close()
-    current = tmp_path / "current.backup"
-    old = tmp_path / "old.backup"
-    file = file_of(database_url)
-    for backup in (current, old):
-        write_backup(database_url, backup, "acme")
-    for database in (database_url, str(old)):
-        execute(database, f"UPDATE identity SET version = {version}")  # noqa: S608
-    with closing(sqlite3.connect(old)) as connection:
-        connection.execute("PRAGMA journal_mode = DELETE")  # An ordinary connection would change this.
-
-    def contents() -> object:
-        return old.read_bytes(), file.read_bytes() if file else rows_of(database_url)
-
-    before = contents()
-    refused = partial(pytest.raises, UserFacingError, match="earlier release candidate")
-    for database in (database_url, str(old)):
-        with refused():
-            upgrade_database(database, "acme", tmp_path)
-        with refused():
-            write_backup(database, tmp_path / "new.backup", "acme")
-        with refused():
-            rebuild_database(database, "acme", [current], at=START + DAY)
-    with refused():
-        rebuild_database(str(tmp_path / "new.db"), "acme", [old], at=START + DAY)
-    assert contents() == before

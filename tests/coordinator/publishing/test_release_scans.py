@@ -121,7 +121,7 @@ class ExportingHost(FakeContext):
             self.exporter.work(threading.Event())
             cursor = read_file(self.values[CURSOR_KEY], ExportCursor)
             assert len(cursor.due) <= BACKLOG
-            assert len(cursor.scans or ()) <= BACKLOG + 1
+            assert len(cursor.scans) <= BACKLOG + 1
         return "".join(sorted(self.exported))
 
 
@@ -181,8 +181,3 @@ def test_a_channel_that_is_down_queues_few_releases_and_reports_all_of_them_late
     notifier.restart()
     subjects = {subject for _ in range(10) for subject in notifier.dispatch()}
     assert subjects >= {f"Do not use widget {version}" for version in "12345678"}
-
-
-def test_a_cursor_from_before_scans_existed_can_be_read() -> None:
-    stored = b'{"_type":"https://quorumseal.dev/agenda/v1","due":["widget@1"],"position":7}'
-    assert read_file(stored, ExportCursor) == ExportCursor(position=7, due=("widget@1",))

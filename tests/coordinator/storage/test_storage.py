@@ -132,6 +132,7 @@ def test_concurrent_initialization_of_an_empty_database_succeeds(database_url: s
     [
         ("DROP TABLE identity", "coordinator.needs_restore incomplete"),
         ("UPDATE identity SET version = 99", "coordinator.database_format"),
+        ("UPDATE identity SET version = 3", "coordinator.needs_restore incomplete"),
         ("UPDATE identity SET organisation = 'zebra'", "coordinator.other_organization"),
         ("DROP TABLE labels", "coordinator.needs_restore incomplete"),
         ("DELETE FROM identity", "coordinator.needs_restore incomplete"),

@@ -50,6 +50,7 @@ def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path
     [
         ({}, "usage.home"),
         ({"agent.toml": SHORTEST.replace("format = 2", "format = 0")}, "usage.settings"),
+        ({"agent.toml": SHORTEST.replace("format = 2", "")}, "usage.settings"),
         ({"agent.toml": SHORTEST + "[rebuild]\ncommand = ['make']"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "color = 1"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = " + "9" * 5000}, "usage.settings"),

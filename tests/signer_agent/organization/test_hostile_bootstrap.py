@@ -99,29 +99,11 @@ def test_spaces_and_hyphens_in_a_verification_code_are_ignored(alice: InitialSig
     assert alice.join(log_of(org), "--yes", "--code", code) == 0
 
 
-def earlier_code_of(digest: bytes) -> str:
-    """Return the verification code that a build from before ADR 64 shows."""
-    return " ".join(f"{int.from_bytes(digest[start : start + 2]):05}" for start in range(0, 32, 2))
-
-
-def test_join_signs_no_first_policy_with_a_code_from_an_earlier_build(alice: InitialSigner) -> None:
+def test_a_policy_digest_is_not_accepted_as_a_verification_code(alice: InitialSigner) -> None:
     proposal = alice.founding()
-    digest = bytes.fromhex(proposal.policy.digest.removeprefix("sha256:"))
 
-    for code in (earlier_code_of(digest), proposal.policy.digest):
-        assert alice.join([proposal], "--yes", "--code", code) == 3
-        assert "different versions of Quorumseal" in " ".join(alice.screen.split())
-        assert not alice.out.exists()
-
-
-def test_join_trusts_no_log_with_a_code_from_an_earlier_build(alice: InitialSigner) -> None:
-    org = InMemoryOrg(at=now() - DAY)
-    checkpoint = org.state.checkpoint
-    code = f"{checkpoint.size}: {earlier_code_of(checkpoint.root)}"
-
-    assert alice.join(log_of(org), "--yes", "--code", code) == 3
-    assert "join.code" in alice.screen
-    assert not alice.trust_file.exists()
+    assert alice.join([proposal], "--yes", "--code", proposal.policy.digest) == 3
+    assert not alice.out.exists()
 
 
 def test_join_signs_no_first_policy_that_has_wrong_keys_is_unreadable_or_is_unconfirmed(

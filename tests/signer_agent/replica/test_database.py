@@ -29,6 +29,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "no database": (lambda file: file.write_bytes(b"junk" * 1000), "home.damaged"),
     "cut short": (lambda file: file.write_bytes(file.read_bytes()[:10_000]), "home.damaged"),
     "another program's": (running("PRAGMA application_id = 7"), "home.damaged"),
+    "an unknown version": (running(f"PRAGMA user_version = {min(database._MIGRATIONS) - 1}"), "home.damaged"),
     "newer": (running(f"PRAGMA user_version = {max(database._MIGRATIONS) + 1}"), "home.format"),
     "a broken snapshot": (running("UPDATE snapshot SET data = x'00'"), "home.damaged"),
     "a broken entry": (running("UPDATE entries SET data = x'00'"), "home.damaged"),

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from signer_agent.home.home import OLDEST_REPLICA_VERSION, AgentHome
+from signer_agent.home.home import AgentHome
 from signer_agent.replica import database
 from signer_agent.replica.database import ReplicaDatabase
 from signer_agent.replica.own_stops import find_own_stop, stop_file
@@ -65,15 +65,6 @@ def test_a_replica_is_not_migrated_without_a_backup(
     (dan.home.directory / f"replica-version-{version}.backup").mkdir()
 
     assert code_of(lambda: ReplicaDatabase(dan.home)) == "home.cannot_write"
-    assert dan.replica.database.run("PRAGMA user_version") == [(version,)]
-
-
-def test_a_replica_that_is_too_old_to_migrate_is_left_alone(agent_factory: AgentFactory) -> None:
-    dan = agent_factory.synced("dan")
-    version = OLDEST_REPLICA_VERSION - 1
-    dan.replica.database.run(f"PRAGMA user_version = {version}")
-
-    assert code_of(lambda: ReplicaDatabase(dan.home)) == "home.format"
     assert dan.replica.database.run("PRAGMA user_version") == [(version,)]
 
 
