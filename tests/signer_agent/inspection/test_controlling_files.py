@@ -305,6 +305,15 @@ def test_a_shrinkwrap_is_a_warning_in_every_release_and_its_changed_lines_are_qu
     assert warnings_of(old, new) == [(CHANGED, name, '- "dev": false', '+ "dev": true'), (LOCAL, name)]
 
 
+def test_a_changed_package_lock_behind_an_empty_shrinkwrap_is_a_warning() -> None:
+    old = npm({"npm-shrinkwrap.json": "", "package-lock.json": '"resolved": "a"'})
+    new = npm({"npm-shrinkwrap.json": "", "package-lock.json": '"resolved": "b"'})
+    assert warnings_of(old, new) == [
+        (CHANGED, "package-lock.json", '- "resolved": "a"', '+ "resolved": "b"'),
+        (LOCAL, "npm-shrinkwrap.json"),
+    ]
+
+
 @pytest.mark.parametrize("name", [".coveragerc", ".pre-commit-config.yaml", "tox.ini"])
 def test_adding_changing_or_removing_a_tools_settings_causes_no_warning(name: str) -> None:
     package = package_with(name, "a")
