@@ -21,16 +21,20 @@ _MAX_STRAY_SHARE: Final = 0.05
 
 _PRINTABLE: Final = b"\t\n" + bytes(range(0x20, 0x7F))
 _NOT_CONTROL: Final = b"\r\f\x1b" + bytes(range(0x80, 0x100))
+_COMMENT_OR_XML: Final = re.compile(rb"#|<\?xml", re.IGNORECASE)
+_LEADING_COMMENT_OR_XML: Final = re.compile(
+    rb"(?:\A|\r)(?:\xef\xbb\xbf)?[ \t\f\v]*(?:#|<\?xml)", re.IGNORECASE
+)
 _OTHER_ENCODING: Final = re.compile(
-    rb"(?:#|<\?xml).*coding[:=](?![ \t]*[\"']?(?:utf-?8|(?:us-)?ascii|latin-?1|iso-8859-1)(?![\w.-]))",
+    rb"coding[:=](?![ \t]*[\"']?(?:utf-?8|(?:us-)?ascii|latin-?1|iso-8859-1)(?![\w.-]))",
     re.IGNORECASE,
 )
 """Matches a declaration that makes Python, pip, Ruby, or an XML parser decode a file differently than the
 diff does. In UTF-7, for example, a comment can decode to a line of code."""
 
 
-def examine_text(data: bytes) -> tuple[Obstacle | None, int]:
-    """Return why a diff cannot fully show a file, if there is a reason, and the weight of its text.
+def examine_text(data: bytes) -> tuple[tuple[Obstacle, ...], int]:
+    """Return the reasons why a diff cannot fully show a file, and the weight of its text.
 
     The caller must already have checked the file's size against ``MAX_FILE_BYTES``.
     """
@@ -42,18 +46,28 @@ def examine_text(data: bytes) -> tuple[Obstacle | None, int]:
     weight = len(data) + _LINE_WEIGHT * (lines + 1) + _ESCAPE_WEIGHT * len(unusual)
 
     if stray > 1 + _MAX_STRAY_SHARE * len(data):
-        return Obstacle.BINARY, weight
-    if lines > MAX_LINES:
-        return Obstacle.TOO_LARGE, weight
-    if stray:
-        return Obstacle.STRAY_BYTES, weight
-    if _has_long_line(data):
-        return Obstacle.LONG_LINES, weight
+        return (Obstacle.BINARY,), weight
 
-    first_lines = data[: 2 * MAX_LINE_BYTES + 2].split(b"\n")[:2]
-    if any(map(_OTHER_ENCODING.search, first_lines)):
-        return Obstacle.ENCODING, weight
-    return None, weight
+    obstacles = []
+    if lines > MAX_LINES:
+        obstacles.append(Obstacle.TOO_LARGE)
+    if any(map(_declares_other_encoding, data.split(b"\n", 2)[:2])):
+        obstacles.append(Obstacle.ENCODING)
+    if stray:
+        obstacles.append(Obstacle.STRAY_BYTES)
+    if _has_long_line(data):
+        obstacles.append(Obstacle.LONG_LINES)
+    return tuple(obstacles), weight
+
+
+def _declares_other_encoding(line: bytes) -> bool:
+    """Search the whole line, as Python does. With a single pattern, that would take quadratic time."""
+    if len(line) > MAX_LINE_BYTES:
+        # Minified code often has both "#" and "encoding:" somewhere in its only line.
+        start = _LEADING_COMMENT_OR_XML.search(line)
+    else:
+        start = _COMMENT_OR_XML.search(line)
+    return start is not None and _OTHER_ENCODING.search(line, start.end()) is not None
 
 
 def _has_long_line(data: bytes) -> bool:

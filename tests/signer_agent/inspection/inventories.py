@@ -26,8 +26,8 @@ def contents(files: Files, format_: ArchiveFormat = ArchiveFormat.ARCHIVE) -> In
 
 
 def text_file(text: str) -> ContainedFile:
-    obstacle, weight = examine_text(data := text.encode(errors="replace"))
-    return ContainedFile(size=len(data), digest=sha256(data).hexdigest(), obstacle=obstacle, weight=weight)
+    obstacles, weight = examine_text(data := text.encode(errors="replace"))
+    return ContainedFile(size=len(data), digest=sha256(data).hexdigest(), obstacles=obstacles, weight=weight)
 
 
 def npm(files: Files | None = None, **fields: object) -> Inventory:
@@ -80,7 +80,7 @@ def locked(*addresses: str) -> Inventory:
 A, B, C = (f"npm.example/{name}/-/{name}-1.0" for name in ("a", "b", "c"))
 EVIL_A, EVIL_B = (url.replace("npm.example", "npm.example.evil.example") for url in (A, B))
 FIRST_FORM = '{"dependencies": {"a": {"dependencies": {"b": {"resolved": "git+ssh://x.example/b"}}}}}'
-DATA = ContainedFile(size=9, digest="aa", obstacle=Obstacle.BINARY)
+DATA = ContainedFile(size=9, digest="aa", obstacles=(Obstacle.BINARY,))
 SET_UID = replace(DATA, is_set_uid=True)
 UNREADABLE = "const _0x112=" + "a" * 9000
 RUNS = '{"scripts": {"install": "node x"}}'
@@ -241,7 +241,7 @@ FULL = Inventory(
         "b\n\u202e": ContainedFile(
             size=1 << 40,
             digest="cd" * 32,
-            obstacle=Obstacle.BINARY,
+            obstacles=(Obstacle.BINARY,),
             is_set_uid=True,
             weight=70_000,
             link="ü",

@@ -21,6 +21,7 @@ from tests.signer_agent.inspection.samples import codes_of, findings_of, local, 
 
 BINARY = "\x7fELF" + "\0" * 60
 MINIFIED = "a;" * 600
+EMPTY_ZIP = "PK\5\6" + "\0" * 18
 
 
 @pytest.mark.parametrize(
@@ -40,6 +41,8 @@ MINIFIED = "a;" * 600
         (b'<?xml version="1.0" encoding="UTF-8"?>', None),
         (b"a\nb\n# coding: u7", None),
         (b"encoding = name", None),
+        (b"f('#a', {encoding: b});" * 100, Obstacle.LONG_LINES),
+        (b"#" * (1 << 20), Obstacle.LONG_LINES),
         (b"#!/usr/bin/python\n# coding=u7", Obstacle.ENCODING),
         (b"\r#coding:unicode_escape", Obstacle.ENCODING),
         (b"# coding: ; coding: u7, not coding: utf-8", Obstacle.ENCODING),
@@ -50,7 +53,8 @@ MINIFIED = "a;" * 600
 def test_only_plain_text_within_the_limits_counts_as_fully_shown(
     data: bytes, obstacle: Obstacle | None
 ) -> None:
-    assert examine_text(data)[0] is obstacle
+    expected = (obstacle,) if obstacle else ()
+    assert examine_text(data)[0] == expected
 
 
 def gaps_of(old: dict[str, str], new: dict[str, str]) -> dict[str, tuple[str, ...]]:
@@ -68,12 +72,40 @@ def gaps_of(old: dict[str, str], new: dict[str, str]) -> dict[str, tuple[str, ..
         ({"a-1f.js": MINIFIED}, {"a-2e.js": MINIFIED}, {"cannot-show": ("a-2e.js (has very long lines)",)}),
         ({"a.txt": "a"}, {"a.txt": MINIFIED}, {"cannot-show": ("a.txt (has very long lines)",)}),
         ({"a.js": MINIFIED}, {"a.js": "a"}, {}),
+        ({"a.js": MINIFIED + "\0"}, {"a.js": MINIFIED}, {"not-inspected": ("a.js (has very long lines)",)}),
     ],
 )
 def test_a_file_that_cannot_be_shown_is_a_warning_unless_its_previous_version_could_not_be_either(
     old: dict[str, str], new: dict[str, str], gaps: dict[str, tuple[str, ...]]
 ) -> None:
     assert gaps_of(old, new) == gaps
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "reason"),
+    [
+        (MINIFIED, "# coding: u7\n" + MINIFIED, Obstacle.ENCODING),
+        ("# \1", "# coding: u7\n# \1", Obstacle.ENCODING),
+        (MINIFIED, "#" + MINIFIED * 9 + " coding: u7", Obstacle.ENCODING),
+        (MINIFIED, "#" + MINIFIED * 9 + "\n# coding: u7", Obstacle.ENCODING),
+        (MINIFIED, "\r" + " " * 9000 + "# coding: u7", Obstacle.ENCODING),
+        (MINIFIED, MINIFIED + EMPTY_ZIP, Obstacle.STRAY_BYTES),
+        ("# coding: gbk\n" + MINIFIED, "# coding: gbk\n" + MINIFIED + EMPTY_ZIP, Obstacle.STRAY_BYTES),
+    ],
+    ids=["long line", "stray byte", "long comment", "second line", "indented", "zip", "zip and encoding"],
+)
+def test_a_new_reason_for_not_showing_a_file_is_a_warning(old: str, new: str, reason: Obstacle) -> None:
+    gaps = gaps_of({"a.py": old}, {"a.py": new})
+
+    assert list(gaps) == ["cannot-show"]
+    assert reason in gaps["cannot-show"][0]
+
+
+def test_a_long_line_does_not_hide_an_encoding_that_was_already_declared() -> None:
+    old = "# coding: u7\n" + MINIFIED
+    assert gaps_of({"a.py": old}, {"a.py": old + "b"}) == {
+        "not-inspected": ("a.py (declares an encoding other than UTF-8, has very long lines)",)
+    }
 
 
 def test_files_that_padding_could_push_out_of_the_diff_are_named_in_the_review(

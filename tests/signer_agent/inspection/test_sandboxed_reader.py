@@ -143,8 +143,8 @@ def test_the_inventory_flags_unreadable_code_binaries_setuid_files_and_network_u
         ),
     )
     files = inventory.files
-    assert files["a.js"].obstacle is Obstacle.LONG_LINES
-    assert [name for name, file in files.items() if file.obstacle is Obstacle.BINARY] == ["c", "g"]
+    assert files["a.js"].obstacles == (Obstacle.LONG_LINES,)
+    assert [name for name, file in files.items() if Obstacle.BINARY in file.obstacles] == ["c", "g"]
     assert [name for name, file in files.items() if file.is_set_uid] == ["c", "e", "g"]
     assert files["f"].link == "a.js"
     assert inventory.addresses == {"a.example"}
@@ -159,7 +159,7 @@ def test_code_after_a_nul_byte_is_still_scanned() -> None:
 def test_a_binary_is_detected_when_its_header_spans_two_gzip_streams() -> None:
     """Whoever packs chooses where one gzip stream ends and the next begins."""
     packed = gzip.compress(ELF[:2]) + gzip.compress(ELF[2:])
-    assert read(packed, "b.gz").files["b"].obstacle is Obstacle.BINARY
+    assert read(packed, "b.gz").files["b"].obstacles == (Obstacle.BINARY,)
 
 
 def test_lone_surrogates_in_an_inventory_are_escaped() -> None:
