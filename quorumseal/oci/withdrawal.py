@@ -15,7 +15,7 @@ Someone with push access can attach a copy of a signature without the marker. No
 """
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, TypeAlias
 
@@ -28,8 +28,12 @@ from quorumseal.oci.tagged_lists import Entry, FallbackIndex, SignatureList, Tag
 Marker: TypeAlias = Mapping[str, str]
 
 
-def remove_marked(repository: Repository, image: str, marker: Marker) -> None:
-    """Remove an image's attachments and signatures that have the marker, and confirm that none remains."""
+def remove_marked(repository: Repository, image: str, marker: Marker, *, related: Sequence[str] = ()) -> None:
+    """Remove an image's attachments and signatures that have the marker, and confirm that none remains.
+
+    Args:
+        related: The digests of the same release's images and their platforms.
+    """
     signatures = SignatureList(repository, image)
     fallback = FallbackIndex(repository, image)
 
@@ -48,7 +52,7 @@ def remove_marked(repository: Repository, image: str, marker: Marker) -> None:
 
     # 2. Only what the registry returns now decides the result.
     remaining = [tagged.tag for tagged in (signatures, fallback) if _contains_marker(tagged.find(), marker)]
-    for referrer in require_referrers(repository, image):
+    for referrer in require_referrers(repository, image, related):
         if _is_marked_referrer(repository, referrer, marker):
             remaining.append(digest_in(referrer))
 

@@ -118,10 +118,11 @@ def withdraw(connect: Connect, address: str) -> None:
     repository = connect(address, True)
     marker = _marker(_variable("QUORUMSEAL_PRODUCT"), _variable("QUORUMSEAL_VERSION"))
 
+    digests = _variable("QUORUMSEAL_IMAGES").split()
     failures = []
-    for digest in _variable("QUORUMSEAL_IMAGES").split():
+    for digest in digests:
         try:
-            remove_marked(repository, digest, marker)
+            remove_marked(repository, digest, marker, related=digests)
         except UserFacingError as failure:
             failures.append(failure)
 

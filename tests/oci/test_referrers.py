@@ -225,6 +225,7 @@ def _publish_over(registry: FakeRegistry, there: dict[str, object]) -> None:
 def test_an_overflowing_json_number_does_not_prevent_removing_a_signature(
     registry: FakeRegistry,
 ) -> None:
+    push_attachment(registry.repository(), IMAGE, KIND, b"bundle", annotations={"ours": "a"})
     layers = [{"digest": IMAGE, "annotations": {"ours": "a"}}, {"digest": IMAGE, "more": 0.5}]
     there = json.dumps({"layers": layers}).replace("0.5", "1e999").encode()
     registry.repository().push_manifest(f"{TAG}.sig", FetchedManifest(data=there, media_type=MANIFEST))

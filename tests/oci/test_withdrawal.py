@@ -125,6 +125,10 @@ def test_a_truncated_referrers_list_fails_the_withdrawal(harbor: FakeRegistry, l
         remove_marked(harbor.repository(), IMAGE, OURS)
 
 
+def place_fallback_index(registry: FakeRegistry) -> None:
+    registry.manifests["widget", TAG.removesuffix(".sig")] = build_manifest(INDEX, manifests=[])
+
+
 def place_other_release(registry: FakeRegistry) -> FetchedManifest:
     """Store an untagged image that imitates our marker, and that no withdrawal may delete."""
     other = small_image("2.0", manifest={"annotations": OURS}).manifests[0]
@@ -162,10 +166,11 @@ def test_a_tagged_index_is_overwritten_and_its_forged_entry_survives(harbor: Fak
 
 @pytest.mark.parametrize("signed_only", ["widget", ""])
 @pytest.mark.parametrize("reply", [Reply(404), Reply(400), Reply(200, b"<html>")])
-def test_a_broken_referrers_api_fails_the_withdrawal(
+def test_a_broken_referrers_api_fails_the_withdrawal_despite_an_old_fallback_index(
     harbor: FakeRegistry, reply: Reply, signed_only: str
 ) -> None:
     harbor.signed_only = signed_only
+    place_fallback_index(harbor)
     sign(harbor, OURS)
     push_attachment(harbor.repository(), IMAGE, "any/kind", b"ours", annotations=OURS)
     harbor.lies[f"GET /v2/widget/referrers/{IMAGE}"] = reply
@@ -174,7 +179,42 @@ def test_a_broken_referrers_api_fails_the_withdrawal(
         remove_marked(harbor.repository(), IMAGE, OURS)
 
 
+@pytest.mark.parametrize("missing", ["header", "image"])
+def test_a_broken_referrers_api_cannot_pass_for_a_missing_one(registry: FakeRegistry, missing: str) -> None:
+    small_image().place(registry, "1.0")
+    repository = registry.repository()
+    push_attachment(repository, IMAGE, "any/kind", b"ours", annotations=OURS)
+    registry.lies[f"GET /v2/widget/referrers/{IMAGE}"] = Reply(404)
+    if missing == "image":
+        repository.delete_manifest(IMAGE)
+    else:
+        registry.lists_referrers = False  # This also drops the OCI-Subject header.
+
+    with refuses("image.unreachable", match="could not be checked"):
+        remove_marked(repository, IMAGE, OURS)
+
+    registry.lists_referrers = True
+    registry.lies.clear()
+    assert list(fetch_attachments(repository, IMAGE, "any/kind")) == [b"ours"]
+    remove_marked(repository, IMAGE, OURS)
+    assert repository.referrers(IMAGE) == []
+
+
+def test_a_platform_needs_no_fallback_index_of_its_own(registry: FakeRegistry) -> None:
+    registry.lists_referrers = False
+    place_fallback_index(registry)
+    platform = place_other_release(registry).digest
+    before = dict(registry.manifests)
+    add_signature(registry.repository(), platform, SIMPLE_SIGNING, b"payload", OURS)
+
+    remove_marked(registry.repository(), platform, OURS, related=[IMAGE, platform])
+
+    assert registry.manifests == before
+
+
 def test_a_bare_404_does_not_show_that_an_image_was_never_delivered(harbor: FakeRegistry) -> None:
+    harbor.signed_only = ""
+    place_fallback_index(harbor)
     for kind in ("referrers", "manifests"):
         harbor.lies[f"GET /v2/widget/{kind}/{IMAGE}"] = Reply(404)
 
@@ -183,14 +223,16 @@ def test_a_bare_404_does_not_show_that_an_image_was_never_delivered(harbor: Fake
 
 
 @pytest.mark.parametrize("is_copied", [False, True])
-def test_an_unfinished_delivery_is_withdrawn_without_the_api(registry: FakeRegistry, is_copied: bool) -> None:
+def test_an_unfinished_delivery_cannot_be_checked_without_the_api(
+    registry: FakeRegistry, is_copied: bool
+) -> None:
     registry.lists_referrers = False
     if is_copied:
         small_image().place(registry, "1.0")
     before = dict(registry.manifests)
 
-    remove_marked(registry.repository(), IMAGE, OURS)
-
+    with refuses("image.unreachable", match="could not be checked"):
+        remove_marked(registry.repository(), IMAGE, OURS)
     assert registry.manifests == before
 
 
