@@ -32,7 +32,11 @@ class Command(Frozen, kw_only=False):
 
 
 class CommandModule(Protocol[_Options]):
-    """The interface of a module that implements a command."""
+    """The interface of a module that implements a command.
+
+    The module can also define ``handle_invalid_arguments(arguments, error)``, which is called instead of
+    ``run`` if the command line cannot be parsed.
+    """
 
     @property
     def ABOUT(self) -> str:  # noqa: N802 - a constant of the module

@@ -149,12 +149,22 @@ def test_a_forgotten_file_name_does_not_make_the_report_replace_the_log() -> Non
     assert Path("log").read_bytes() == log
 
 
-def test_an_invalid_period_replaces_an_earlier_report_with_the_failure() -> None:
+@pytest.mark.parametrize(
+    "options", ["--since 2025-01-01 --until 2024-01-01", "--since 2024-Q5", "--sinec 2024-Q1", "--until"]
+)
+def test_an_invalid_argument_replaces_an_earlier_report_with_the_failure(options: str) -> None:
     org = auditable_org()
     write_report(org)
 
-    assert write_report(org, "--since 2025-01-01 --until 2024-01-01") == 2
+    assert write_report(org, options) == 2
     assert text_of().startswith("The audit failed")
+
+
+def test_a_command_line_that_cannot_be_parsed_replaces_no_other_kind_of_file() -> None:
+    REPORT.write_text("evidence")
+
+    assert run(f"audit check --html {REPORT} --since never").exit == 2
+    assert REPORT.read_text() == "evidence"
 
 
 def test_the_top_of_the_report_names_whatever_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
