@@ -118,7 +118,6 @@ _EXITS: Final = {
     "image.unreachable": ExitCode.CANNOT_TELL,
     "job.issuer": ExitCode.CANNOT_TELL,
     "image.login": ExitCode.CANNOT_TELL,
-    "monitor.ledger": ExitCode.CANNOT_TELL,
     "image.reference": ExitCode.USAGE,
     "coordinator.unreachable": ExitCode.CANNOT_TELL,
 }

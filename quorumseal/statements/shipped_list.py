@@ -25,7 +25,7 @@ class Label(StrEnum):
     KEPT = "kept"
     """The item may be served without an approval. This never overrides a revocation."""
     BAD = "bad"
-    """The item is a known incident. It must not be served, and it never counts as approved."""
+    """The item is a known incident. It must be removed or, on npm, deprecated, even if it was approved."""
 
 
 ItemKey: TypeAlias = tuple[str, str, str]

@@ -19,20 +19,17 @@ def draw_finding(finding: Finding, screen: Screen) -> None:
 def advise(row: Row) -> str:
     """Return what to do about an item that has a critical finding."""
     sentences = []
-    if row.status is not Status.INVALID:
+    if row.status is Status.UNAPPROVED:
         sentences.append("If this was not intended, replace every token and notify the registry.")
-    if row.seen.is_served and not row.seen.item.is_withdrawn:
-        sentences.append(_remedy(row))
+
+    if row.item.tag:
+        sentences.append("Restore the tag to a valid release, or remove it.")
+    elif row.location.kind == "pypi" and row.status is Status.INVALID:
+        sentences.append("Yank the release or delete the file on the index's website.")
+    elif row.location.kind == "pypi":
+        sentences.append(
+            "Delete the file on the index's website, because pip installs a yanked file for a pinned version."
+        )
+    elif not row.item.is_withdrawn:
+        sentences.append("Deprecate the version, although it then remains installable.")
     return " ".join(sentences)
-
-
-def _remedy(row: Row) -> str:
-    if row.location.kind == "git" and row.seen.item.problem:
-        return "Remove it, because Git can mistake it for another reference or a commit."
-    if row.seen.item.is_branch:
-        return "Restore the branch to a valid release, or remove it."
-    if row.seen.item.tag:
-        return "Restore the tag to a valid release, or remove it."
-    if row.location.kind == "npm":
-        return "Deprecate the version, although it then remains installable."
-    return "Yank or delete the file on the index's website."

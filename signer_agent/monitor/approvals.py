@@ -12,24 +12,18 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.outcome_list import is_listed
-from quorumseal.replay.policy_lookup import all_policies
 from quorumseal.replay.receipts import MAX_REQUEST_AGE
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.statements.policy_settings import Target, discarded_of
+from quorumseal.statements.policy_settings import Target
 
-ProductVersion = tuple[str, str]
 _VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL)
 
 
 class Release(Frozen, kw_only=False):
     """An approved request, and the artifacts that it has for one target."""
 
-    target: Target
     ceremony: CeremonyState
     validity: Validity
-    is_listed: bool
-    """Whether the release was approved in the current log, or was inherited by it."""
     artifacts: Mapping[str, frozenset[str]]
     """The file names, without directories, that the target's patterns select, by SHA-256."""
 
@@ -40,14 +34,6 @@ class Release(Frozen, kw_only=False):
     @property
     def is_valid(self) -> bool:
         return self.validity in _VALID
-
-    @property
-    def is_dropped(self) -> bool:
-        """Return whether a new log left the release out, so that only shipped.txt can accept its bytes.
-
-        A revoked release does not count as dropped, because nothing may accept its bytes.
-        """
-        return self.validity is Validity.UNLISTED
 
     @property
     def approved_at(self) -> datetime:
@@ -77,8 +63,9 @@ class ReleaseReader:
                 continue
 
             validity = validity_of(ceremony, state, history, at=at).condition
-            listed = is_listed(ceremony, state.inherited)
-            yield Release(target, ceremony, validity, listed, _file_names_by_hash(target, ceremony))
+            # A release that a new log left out approves nothing, but shipped.txt can still list its items.
+            if validity is not Validity.UNLISTED:
+                yield Release(ceremony, validity, _file_names_by_hash(target, ceremony))
 
 
 def _file_names_by_hash(target: Target, ceremony: CeremonyState) -> dict[str, frozenset[str]]:
@@ -96,14 +83,3 @@ def active_revocations(
     """Return the revocations and holds that are in effect for a target's product."""
     revocations = (outcome.revocation for outcome in revocations_of(state, history, target.product))
     return [revocation for revocation in revocations if revocation and revocation.is_active_at(at)]
-
-
-def discarded_versions(target: Target, history: LogHistory) -> set[ProductVersion]:
-    """Return the product's versions for which a recovery discarded an approval or a rejection."""
-    versions = set()
-    for logged in all_policies(history):
-        for release in discarded_of(logged.policy):
-            product, _, version = release.partition("@")
-            if product == target.product:
-                versions.add((product, version))
-    return versions

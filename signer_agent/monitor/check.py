@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs one check of all locations in an organization's policy, and reads the monitor's settings."""
 
-from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
@@ -18,29 +17,11 @@ from quorumseal.statements.shipped_list import ShippedList
 from quorumseal.system.settings import reading_settings
 from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import advise
-from signer_agent.monitor.approvals import (
-    ProductVersion,
-    Release,
-    ReleaseReader,
-    active_revocations,
-    discarded_versions,
-)
+from signer_agent.monitor.approvals import Release, ReleaseReader, active_revocations
 from signer_agent.monitor.downloads import hash_items
 from signer_agent.monitor.fetcher import Fetcher
-from signer_agent.monitor.findings import (
-    NOT_APPROVED,
-    Finding,
-    Judge,
-    Row,
-    Status,
-    cannot_tell,
-    delivery_warnings,
-    exposed_versions,
-    find_problem,
-    subject_of,
-)
-from signer_agent.monitor.items import Listing, Location
-from signer_agent.monitor.ledger import Ledger, Sightings, merge
+from signer_agent.monitor.findings import Finding, Judge, Row, Status, cannot_tell, subject_of
+from signer_agent.monitor.items import Item, Listing, Location
 from signer_agent.monitor.organization import (
     MAX_COORDINATOR_SECONDS,
     NO_SHIPPED_LIST,
@@ -49,8 +30,7 @@ from signer_agent.monitor.organization import (
     monitored_targets,
     sync_finding,
 )
-from signer_agent.monitor.readers import MAX_ITEMS, describe_error, read_location
-from signer_agent.monitor.tag_prefixes import prefix_owners
+from signer_agent.monitor.readers import describe_error, read_location
 
 _MAX_THREADS: Final = 64
 
@@ -71,10 +51,10 @@ class Report(Frozen, kw_only=True):
 
 
 class Monitor:
-    """Checks locations, and records what they serve in a ledger."""
+    """Checks locations, with a directory as the cache for ``downloads``."""
 
-    def __init__(self, fetcher: Fetcher, ledger: Ledger) -> None:
-        self.ledger = ledger
+    def __init__(self, fetcher: Fetcher, cache: Path) -> None:
+        self._cache = cache
         self._fetcher = fetcher
         self._releases = ReleaseReader()
 
@@ -104,7 +84,7 @@ class Monitor:
         judges = [self._make_judge(location, state, history, shipped or {}, at=at) for location in targets]
         rows, location_findings = self._check_locations(judges, listings)
         findings = list(dict.fromkeys(findings + location_findings))
-        findings.sort(key=lambda finding: (finding.severity.rank, finding.is_removed))
+        findings.sort(key=lambda finding: finding.severity.rank)
         return Report(locations=list(targets), rows=rows, findings=findings, shipped=shipped)
 
     def _make_judge(
@@ -113,32 +93,15 @@ class Monitor:
         targets = monitored_targets(state)[location]
         releases = list[Release]()
         revocations = list[Revocation]()
-        discarded = set[ProductVersion]()
         for target in targets:
             releases += self._releases.releases_for(target, state, history, at=at)
             revocations += active_revocations(target, state, history, at=at)
-            if target.tags_start_requests:  # Otherwise, every tag is watched anyway.
-                discarded |= discarded_versions(target, history)
-
-        return Judge(
-            Location.parse(location),
-            releases,
-            revocations,
-            shipped,
-            tags_start_requests=all(target.tags_start_requests for target in targets),
-            prefix_owners=prefix_owners(history, location, targets, releases),
-            discarded=discarded,
-        )
+        return Judge(Location.parse(location), releases, revocations, shipped)
 
     def _read(self, locations: Collection[str]) -> dict[str, Listing]:
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
-            listings = pool.map(self._read_one, map(Location.parse, locations))
+            listings = pool.map(lambda text: read_location(Location.parse(text), self._fetcher), locations)
             return dict(zip(locations, listings, strict=True))
-
-    def _read_one(self, location: Location) -> Listing:
-        known = self.ledger.load_sightings(location.text).values() if location.kind == "oci" else ()
-        oldest_first = sorted(known, key=lambda seen: seen.since)
-        return read_location(location, self._fetcher, [seen.item.name for seen in oldest_first])
 
     def _check_locations(
         self, judges: list[Judge], listings: dict[str, Listing]
@@ -161,73 +124,42 @@ class Monitor:
         return rows, findings
 
     def _check_location(self, judge: Judge, listing: Listing) -> tuple[list[Row], list[Finding]]:
-        """Add a listing to the earlier sightings, download what is needed, judge each item, and save it."""
-        location = judge.location
-        at = datetime.now(UTC)
-        known = self.ledger.load_sightings(location.text)
-        sightings = merge(known, judge.without_ordinary_branches(listing, known), at=at)
-        failures = list(hash_items(self._fetcher, judge, sightings))
-        rows = [row for row in judge.judge_all(sightings) if row.status is not Status.IGNORED]
-        self._save_changes(location, rows, known)
+        """Download what is needed, and judge each item."""
+        items, failures = hash_items(listing.items, judge, self._fetcher, self._cache)
+        rows = [judge.judge(item) for item in sorted(items, key=lambda item: item.key)]
 
-        errors = []
+        # A flood of new or removed names must not push a replaced release off a screen or a notification.
+        critical = [row for row in rows if row.is_critical]
+        critical.sort(key=lambda row: (row.item.is_removed, not _is_in_use(row.item, judge)))
+        findings = [_critical_finding(row) for row in critical]
+
         if listing.error:
-            errors.append(listing.error)
+            findings.append(_unreadable(judge.location, listing.error))
         if failures:
-            errors.append(f"a download failed: {describe_error(failures[0])}")
-
-        findings = [_unreadable(location, error) for error in errors]
-        if len(sightings) > MAX_ITEMS:
-            findings.append(Finding(Severity.CRITICAL, f"{location} has had more than {MAX_ITEMS:,} items."))
-        findings += _item_findings(judge, rows)
-        if not errors:
-            findings += [Finding(Severity.WARNING, text) for text in delivery_warnings(judge, rows, at=at)]
+            findings.append(_unreadable(judge.location, f"a download failed: {describe_error(failures[0])}"))
         return rows, findings
 
-    def _save_changes(self, location: Location, rows: Sequence[Row], known: Sightings) -> None:
-        """Save the sightings that changed. A location that already has too many items gets no new ones."""
-        has_room = len(known) <= MAX_ITEMS
-        storable = (row.seen for row in rows if has_room or row.seen.item.key in known)
-        changed = (seen for seen in storable if known.get(seen.item.key) != seen)
-        self.ledger.save_sightings(location.text, changed)
+
+def _is_in_use(item: Item, judge: Judge) -> bool:
+    """Return whether users are likely to ask for an item already."""
+    return item.tag == "latest" or judge.has_known_name(item)
 
 
 def _unreadable(location: Location, error: str) -> Finding:
     return cannot_tell(f"Cannot tell what {location} serves: {error}.")
 
 
-def _exposed_version_finding(row: Row) -> Finding:
-    text = f"{row.reason}, and npm can still select it, because the good versions near it are withdrawn."
-    advice = "Have the registry remove it, undo the other deprecation, or publish a patch release."
-    message = f"{subject_of(row, for_message=True)} {text}"
-    return Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)
-
-
-def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
-    if judge.location.kind == "npm":
-        for row in exposed_versions(rows):
-            yield _exposed_version_finding(row)
-
-    served = {row.seen.item.name for row in rows if row.seen.is_served}
-    # A Git branch and a tag with the same name share one history, because either can stand in for the other.
-    by_tag = defaultdict[str, list[Row]](list)
-    for row in rows:
-        if row.is_wanted:
-            by_tag[row.seen.item.tag].append(row)
-
-    # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
-    least_urgent_first = sorted(rows, key=lambda row: row.reason != NOT_APPROVED)
-    for row in reversed(least_urgent_first):
-        if problem := find_problem(row, by_tag[row.seen.item.tag], served):
-            severity, predicate = problem
-            yield Finding(
-                severity,
-                f"{subject_of(row)} {predicate}",
-                message=f"{subject_of(row, for_message=True)} {predicate}",
-                key=row.seen.item.fingerprint,
-                is_removed=not row.seen.is_served,
-                advice=advise(row) if severity is Severity.CRITICAL else "",
-            )
+def _critical_finding(row: Row) -> Finding:
+    predicate = row.reason
+    if row.status is not Status.UNAPPROVED:
+        predicate += ", but is still served"
+    return Finding(
+        Severity.CRITICAL,
+        f"{subject_of(row)} {predicate}.",
+        message=f"{subject_of(row, for_message=True)} {predicate}.",
+        key=row.item.fingerprint,
+        advice=advise(row),
+    )
 
 
 class MonitorSettings(Frozen):
@@ -258,4 +190,4 @@ def read_monitor_settings(context: AgentContext) -> MonitorSettings:
 def open_monitor(context: AgentContext) -> Monitor:
     """Create the monitor for an agent, with its settings."""
     fetcher = Fetcher(context.allowed_registries, read_monitor_settings(context).token_files)
-    return Monitor(fetcher, Ledger(context.directory / "monitor.sqlite"))
+    return Monitor(fetcher, context.directory / "monitor-cache")

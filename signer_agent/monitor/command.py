@@ -81,25 +81,17 @@ def run(options: Options) -> int:
 
 def _item_fields(row: Row) -> dict[str, object]:
     """Describe an item and its approval for ``--json``."""
-    item = row.seen.item
-    if not row.seen.is_served:
-        served = "no"
-    elif item.is_withdrawn:
-        served = "withdrawn"
-    else:
-        served = "yes"
-
+    item = row.item
     fields: dict[str, object] = {
         "location": row.location.text,
         "name": item.name,
         "fingerprint": item.fingerprint,
         "status": row.status,
         "reason": row.reason,
-        "served": served,
-        "first_seen": row.seen.since,
+        "withdrawn": item.is_withdrawn,
     }
-    if row.release is None or row.release.is_dropped:
-        return fields | dict.fromkeys(("release", "request", "approved_at", "approvers", "late"))
+    if row.release is None:
+        return fields | dict.fromkeys(("release", "request", "approved_at", "approvers"))
 
     ceremony = row.release.ceremony
     decisions = (signed.decision for signed in ceremony.decisions)
@@ -108,7 +100,6 @@ def _item_fields(row: Row) -> dict[str, object]:
         "request": ceremony.request.digest,
         "approved_at": row.release.approved_at,
         "approvers": tuple(decision.signer for decision in decisions if isinstance(decision, Approval)),
-        "late": row.is_late,
     }
 
 
@@ -125,7 +116,7 @@ def _draw(report: Report, screen: Screen) -> None:
         headline = f"Nothing unexpected is among the {count_text(len(report.rows), 'item')} at {places}."
         screen.say(Severity.FACT, headline)
 
-    for severity in (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.FACT):
+    for severity in (Severity.CRITICAL, Severity.UNKNOWN, Severity.FACT):
         _draw_findings(report.having(severity), screen)
 
 
@@ -151,8 +142,8 @@ def _accept(report: Report, label: Label, screen: Screen, *, yes: bool) -> int:
     unapproved = [row for row in report.rows if row.status is Status.UNAPPROVED]
     screen.say(Severity.FACT, f"{_DRAFT} needs {count_text(len(unapproved), 'new line')}.")
     for row in unapproved:
-        shipped[(row.location.text, *row.seen.item.key)] = label
-        note = "" if row.seen.is_served else " (not served)"
+        shipped[(row.location.text, *row.item.key)] = label
+        note = " (removed)" if row.item.is_removed else ""
         screen.item(f"{label:4}", subject_of(row) + note)
     _draw_findings(unknown, screen)
 

@@ -7,9 +7,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 
-KINDS: Final = ("npm", "pypi", "oci", "git")
-NOT_UNPACKED: Final = "its metadata was not checked"
-"""The problem of an item whose metadata must still be compared with its approved bytes."""
+KINDS: Final = ("npm", "pypi", "oci")
 
 
 class CannotTellError(Exception):
@@ -46,12 +44,10 @@ class Item(Frozen, kw_only=True):
     """The npm version, or the tag that must fit the release's version. Files are bound by their names."""
     tag: str = ""
     """The name of the tag, if the item is one. Unlike other items, a tag can legitimately move."""
-    is_branch: bool = False
-    """Whether the item is a Git branch, or another reference that installers accept in place of a tag."""
-    is_dist_tag: bool = False
-    """Whether the item is an npm dist-tag, whose removal is normal."""
     is_withdrawn: bool = False
     """Whether the item is yanked or deprecated."""
+    is_removed: bool = False
+    """Whether the item is an npm version that was published and removed, of which only the name is known."""
     problem: str = ""
     """Why the item is not approved even if its bytes are, as a clause that can follow "but"."""
     url: str = ""

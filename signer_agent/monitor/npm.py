@@ -16,8 +16,6 @@ from quorumseal.interop.npm_metadata import integrity_of, served_metadata
 from signer_agent.inspection.child_process import run_worker
 from signer_agent.monitor.items import CannotTellError, Item, fingerprint_of
 
-REMOVED: Final = fingerprint_of("removed")
-"""The fingerprint of a version that was published and removed, of which only the name is known."""
 _SHA512: Final = re.compile(r"\Asha512-\S{88}\Z")
 _WORKER: Final = "signer_agent.monitor.npm_worker"
 _MAX_DIFFERENCE_BYTES: Final = 4096
@@ -36,7 +34,7 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
         if b'"versions"' not in data:
             raise
         # No outage looks like this. An uploader can nest metadata so deeply that only npm can still parse it,
-        # and hide a version behind it. The item makes this a critical finding that outlasts the version.
+        # and hide a version behind it. The item makes this a critical finding, which is announced at once.
         name = "(unknown)"
         problem = "its metadata is nested too deeply"
         yield Item(name=name, fingerprint=fingerprint_of(problem), version=name, problem=problem)
@@ -46,17 +44,17 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
     for tag, version in document["dist-tags"].items():
         missing = Item(name="", fingerprint=fingerprint_of(version), problem="it points to no version")
         # npm installs whatever a dist-tag points to, even if that version is deprecated.
-        yield replace(
-            versions.get(str(version), missing),
-            name=f"tag {tag}",
-            tag=tag,
-            is_dist_tag=True,
-            is_withdrawn=False,
-        )
+        yield replace(versions.get(str(version), missing), name=f"tag {tag}", tag=tag, is_withdrawn=False)
 
     removed_versions = document.get("time", {}).keys() - {*versions, "created", "modified", "unpublished"}
-    for version in removed_versions:
-        yield Item(name=version, fingerprint=REMOVED, version=version, is_withdrawn=True)
+    for version in sorted(removed_versions):
+        yield Item(
+            name=version,
+            fingerprint=fingerprint_of("removed"),
+            version=version,
+            is_withdrawn=True,
+            is_removed=True,
+        )
 
 
 def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
@@ -73,8 +71,7 @@ def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
             fingerprint=fingerprint_of(metadata, source),
             version=version,
             is_withdrawn=bool(manifest.get("deprecated")),
-            # Each dist-tag copies these fields, so large values would let a flood of tags fill the disk.
-            url=str(dist["tarball"])[:2000],
+            url=str(dist["tarball"]),
             metadata=json.dumps(hashes),
         )
     except (AttributeError, LookupError, TypeError, ValueError):  # One version must not hide the others.

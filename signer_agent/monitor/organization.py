@@ -54,7 +54,9 @@ def log_findings(state: LogState, *, at: datetime) -> Iterator[Finding]:
         yield cannot_tell("The policy has no target with a location that the monitor can read.")
     for target in state.settings.targets or ():
         if target.location and target.location not in monitored:
-            text = f"The target {target.name} is not monitored, because its kind of location is unknown."
+            text = (
+                f"The target {target.name} is not monitored, because its location is not npm, pypi, or oci."
+            )
             yield Finding(Severity.FACT, text)
 
     if state.witness_state.at + MAX_LOG_AGE < at:

@@ -4,7 +4,7 @@
 import json
 import re
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from html.parser import HTMLParser
@@ -17,33 +17,29 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import MANIFEST_TYPES, Allowlist, Repository
 from quorumseal.system.http_client import HttpRequestError, HttpResponse, HttpUrl
 from signer_agent.monitor.fetcher import Fetcher
-from signer_agent.monitor.git_references import read_references
 from signer_agent.monitor.items import CannotTellError, Item, Listing, Location, fingerprint_of
 from signer_agent.monitor.npm import read_packument
 
 MAX_ITEMS: Final = 100_000
 _MAX_NAME_CHARS: Final = 300
 _CONTROL: Final = re.compile(r"[\0-\x1f\x7f\ud800-\udfff]")
-"""Matches what no registry allows in a name. Git allows other control characters, so those are escaped."""
-_DIGEST: Final = re.compile("[0-9a-f]{40,64}")
+"""Matches what no registry allows in a name. Other characters outside ASCII are escaped."""
+_DIGEST: Final = re.compile("[0-9a-f]{64}")
 _SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
 _Get = Callable[[str, str], HttpResponse]
 
 
-def read_location(location: Location, fetcher: Fetcher, known_tags: Sequence[str] = ()) -> Listing:
-    """List a location's items, and keep the ones that were read before any error.
-
-    An image's ``known_tags`` are read first, in their order, because a flood of tags could use up the time.
-    """
+def read_location(location: Location, fetcher: Fetcher) -> Listing:
+    """List a location's items, and keep the ones that were read before any error."""
     items = list[Item]()
     error = ""
     try:
-        for item in _read_items(location, fetcher, known_tags):
+        for item in _read_items(location, fetcher):
             if _CONTROL.search(item.name + item.version) or not _DIGEST.fullmatch(item.fingerprint):
                 error = "it lists an item with control characters in its name, or without a SHA-256 digest"
                 continue
             items.append(_with_plain_name(item))
-            if len(items) > MAX_ITEMS:  # This is an error, so that the unread items do not count as removed.
+            if len(items) > MAX_ITEMS:
                 raise CannotTellError("it lists too many items")
     except Exception as raised:  # A hostile response can make a parser raise almost any exception.
         error = describe_error(raised)
@@ -64,30 +60,23 @@ def describe_error(error: Exception) -> str:
 
 def _with_plain_name(item: Item) -> Item:
     """Escape and shorten a name so that ``shipped.txt`` can list it. Two names never get the same result."""
-    if not item.url.isascii():
-        item = replace(item, url=item.url.encode(errors="replace").decode())
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
 
-    kind, _, _ = item.name.partition(" ")
-    prefix = f"{kind} " if item.is_branch else ""
-    escaped = ascii(item.name.removeprefix(prefix))
-    return replace(item, name=f"{prefix}{escaped[:100]} {fingerprint_of(item.name)}")
+    escaped = ascii(item.name)
+    return replace(item, name=f"{escaped[:100]} {fingerprint_of(item.name)}")
 
 
 def _registry_url(location: Location) -> str:
     """Return the URL in a location. There is no default, because it could differ between computers."""
-    url = location.name if location.kind == "git" else location.url
-    if not url:
+    if not location.url:
         raise CannotTellError("its location in the policy lacks the registry's URL")
-    if not url.startswith(("https://", "http://")):
-        raise CannotTellError("its address must start with https://")
-    return url.rstrip("/")
+    return location.url.rstrip("/")
 
 
-def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
+def _read_items(location: Location, fetcher: Fetcher) -> Iterator[Item]:
     if location.kind == "oci":
-        return _read_image_tags(location, fetcher, known_tags)
+        return _read_image_tags(location, fetcher)
 
     url = _registry_url(location)
     deadline = fetcher.wait_for_turn(urlsplit(url).hostname or "")
@@ -102,14 +91,18 @@ def _read_npm(name: str, url: str, get: _Get) -> Iterator[Item]:
 
 
 class _IndexPage(HTMLParser):
-    """Collects the files on the HTML page of a Python package index (PEP 503)."""
+    """Collects the files (PEP 503) and the project's status (PEP 792) on a Python index's HTML page."""
 
     def __init__(self) -> None:
         super().__init__()
         self.files: list[tuple[str, str, bool]] = []
+        self.status: str | None = None
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         attributes = dict(attrs)
+        if tag == "meta" and attributes.get("name") == "pypi:project-status":
+            self.status = attributes.get("content")
+
         href = attributes.get("href")
         if tag != "a" or not href:
             return
@@ -126,28 +119,23 @@ def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
     response = get(f"{url}/{normalized_name}/", accept)
 
     if "json" in response.headers.get("content-type", ""):
-        listed = json.loads(response.body)["files"]
+        project = json.loads(response.body)
+        status = project.get("project-status", {}).get("status")
+        listed = project["files"]
         files = [(file["filename"], file["hashes"].get("sha256", ""), file.get("yanked")) for file in listed]
     else:
         page = _IndexPage()
         page.feed(response.body.decode(errors="replace"))
+        status = page.status
         files = page.files
 
     for file_name, sha256, is_yanked in files:
         yield Item(name=file_name, fingerprint=sha256, sha256=sha256, is_withdrawn=bool(is_yanked))
+    if status == "quarantined":
+        raise CannotTellError("the index has quarantined the project, usually on suspicion of malware")
 
 
-def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
-    """Read the list that ``git ls-remote`` prints. Running Git itself would bypass the fetcher's defenses."""
-    response = get(f"{url}/info/refs?service=git-upload-pack", "*/*")
-    text = response.body.decode(errors="backslashreplace")
-    if not (text.startswith("001e# service=git-upload-pack\n") and text.endswith("0000")):
-        raise CannotTellError("the response is not a list of Git references")
-
-    yield from read_references(text)
-
-
-_READERS: Final = {"npm": _read_npm, "pypi": _read_pypi, "git": _read_git}
+_READERS: Final = {"npm": _read_npm, "pypi": _read_pypi}
 
 
 class _MonitoredRepository(Repository):
@@ -197,11 +185,12 @@ class _MonitoredRepository(Repository):
         return response
 
 
-def _read_image_tags(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
+def _read_image_tags(location: Location, fetcher: Fetcher) -> Iterator[Item]:
     repository = _MonitoredRepository(location, fetcher)
     listed = repository.list_tags()
     wanted = {tag for tag in listed if not _SIGNATURE_TAG.fullmatch(tag)}
-    by_priority = dict.fromkeys(("latest", *known_tags, *sorted(wanted, key=len)))
+    # A flood of tags could use up the time, so the ones that users most likely pull are read first.
+    by_priority = dict.fromkeys(("latest", *sorted(wanted, key=len)))
     tags = [tag for tag in by_priority if tag in wanted]
 
     with ThreadPoolExecutor(4) as pool:

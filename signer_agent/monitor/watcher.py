@@ -4,6 +4,9 @@
 The monitor sends its own notifications, because a hostile coordinator would drop them. It also announces each
 new policy and revocation, so that people can notice when the coordinator hides one from it. The heartbeat is
 sent only if a check was complete and everything was announced, so a missing heartbeat means trouble.
+
+A finding ends when its item is removed, so its notification may be the only record of an attack. A critical
+finding is therefore kept in memory until each channel has sent it.
 """
 
 import sys
@@ -35,11 +38,11 @@ REPEAT_INTERVAL: Final = timedelta(hours=1)
 MAX_INCOMPLETE_TIME: Final = timedelta(minutes=10)
 _TERMINAL: Final = ""
 _MAX_LISTED: Final = 10
+_MAX_UNSENT_FINDINGS: Final = 1000
 _RETRY_SECONDS: Final = 60.0
 _KINDS: Final = {
     Severity.CRITICAL: ("monitor-critical", "critical finding"),
     Severity.UNKNOWN: ("monitor-incomplete", "incomplete check"),
-    Severity.WARNING: ("monitor-warning", "warning"),
     Severity.FACT: ("monitor-news", "log update"),
 }
 
@@ -74,6 +77,8 @@ class Watcher:
 
         self._complete_at = datetime.now(UTC)
         self._sent: dict[tuple[str, Finding], datetime] = {}
+        self._unsent: dict[str, list[Finding]] = {name: [] for name in self._channels}
+        """The critical findings that each channel has yet to send, oldest first, even if they have ended."""
 
     def run(self, stop: threading.Event) -> None:
         """Check until ``stop`` is set. An error in one check does not prevent the next check."""
@@ -89,6 +94,7 @@ class Watcher:
         with reporting(self._context, "monitor", "the check"):
             report = self._monitor.check(self._context)
             findings = [finding for finding in report.findings if finding.severity is not Severity.FACT]
+            self._queue(report.having(Severity.CRITICAL))
 
         at = datetime.now(UTC)
         state, history = self._context.stored_log()
@@ -97,11 +103,18 @@ class Watcher:
             self._complete_at = at
 
         findings += _news(state, history)
-        self._forget_resolved(findings)
         is_announced = self._announce_everywhere(findings, state, at)
+        self._forget_resolved(findings)
 
         if is_complete and is_announced and self._settings.heartbeat:
             _send_heartbeat(self._settings.heartbeat)
+
+    def _queue(self, critical: Sequence[Finding]) -> None:
+        """Keep new critical findings until they are sent. A flood cannot displace the earlier ones."""
+        for name, unsent in self._unsent.items():
+            new = [finding for finding in critical if (name, finding) not in self._sent]
+            distinct = list(dict.fromkeys(unsent + new))
+            self._unsent[name] = distinct[:_MAX_UNSENT_FINDINGS]
 
     def _forget_resolved(self, findings: Sequence[Finding]) -> None:
         """Forget when the findings that are no longer among ``findings`` were sent."""
@@ -112,22 +125,19 @@ class Watcher:
         """Announce the findings of each severity on each channel, and return whether nothing failed."""
         successes = 0
         for severity in _KINDS:
-            group = [finding for finding in findings if finding.severity is severity]
             # A short outage is shown only on the terminal.
             is_brief = severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
             for name in self._channels:
                 is_muted = is_brief and name != _TERMINAL
                 with reporting(self._context, "monitor", f"{severity} notifications by {name}"):
-                    if group and not is_muted:
-                        self._announce(name, group, state, at)
+                    if not is_muted:
+                        self._announce(name, self._select_due(name, severity, findings, at), state, at)
                     successes += 1
 
         return successes == len(_KINDS) * len(self._channels)
 
-    def _announce(self, name: str, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
-        """Announce findings of one severity. Those that affect the exit code are repeated every hour."""
-        is_repeated = findings[0].severity in (Severity.CRITICAL, Severity.UNKNOWN)
-        due = self._select_due(name, findings, at, is_repeated=is_repeated)
+    def _announce(self, name: str, due: Sequence[Finding], state: LogState, at: datetime) -> None:
+        """Announce findings of one severity on one channel."""
         if not due:
             return
 
@@ -139,21 +149,21 @@ class Watcher:
                 draw_finding(finding, Screen(sys.stderr))
 
         self._sent |= {(name, finding): at for finding in due}
-        if not is_repeated:
-            self._monitor.ledger.save(f"told {name}", {finding.key + finding.text: "" for finding in due})
+        self._unsent[name] = [finding for finding in self._unsent[name] if (name, finding) not in self._sent]
         if failures:
             raise failures[0]
 
     def _select_due(
-        self, name: str, findings: Sequence[Finding], at: datetime, *, is_repeated: bool
+        self, name: str, severity: Severity, findings: Sequence[Finding], at: datetime
     ) -> list[Finding]:
         """Return the findings that are new to a channel, followed by the ones that it is time to repeat."""
-        unsent = [finding for finding in findings if (name, finding) not in self._sent]
-        if not is_repeated:
-            told = self._monitor.ledger.load(f"told {name}")
-            return [finding for finding in unsent if finding.key + finding.text not in told]
+        distinct = dict.fromkeys([*self._unsent[name], *findings])
+        group = [finding for finding in distinct if finding.severity is severity]
+        unsent = [finding for finding in group if (name, finding) not in self._sent]
+        if severity is Severity.FACT:
+            return unsent
 
-        sent = (finding for finding in findings if (name, finding) in self._sent)
+        sent = (finding for finding in group if (name, finding) in self._sent)
         reminders = [finding for finding in sent if self._sent[name, finding] + REPEAT_INTERVAL <= at]
         return unsent + reminders
 
