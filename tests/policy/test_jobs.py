@@ -184,14 +184,3 @@ def test_overlapping_tag_prefixes_are_refused_only_within_one_repository(prefix:
 def test_products_of_one_repository_can_have_equal_or_unrelated_tag_prefixes(prefix: str) -> None:
     policy = first_proposal(with_prefix(prefix) + SHARED_REPOSITORY).policy
     assert require_settings(policy).tag_prefix_of("widget") == prefix
-
-
-@pytest.mark.parametrize("suffix", ["", ".git"])
-def test_overlapping_tag_prefixes_are_refused_for_a_git_target(suffix: str) -> None:
-    target = f"""[targets.tags]
-product = "gadget"
-files = ["git-commit.txt"]
-location = "git:https://github.com/acme/widget{suffix}"
-"""
-    first_proposal(with_prefix("widget-v") + target)
-    assert "could mean either" in error_of(lambda: first_proposal(with_prefix("v1") + target))

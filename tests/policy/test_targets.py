@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.policy.policy_diff import compare_policies
@@ -54,6 +55,13 @@ def test_targets_survive_a_round_trip() -> None:
     config = read_policy_config(WITH + more)
     assert read_policy_config(write_policy_config(config)) == config
     assert [target.name for target in config.settings.targets or ()] == ["a.b", "widget-pypi"]
+
+
+def test_tags_start_requests_of_a_signed_policy_is_left_out_of_the_policy_file() -> None:
+    config = read_policy_config(WITH)
+    (target,) = config.settings.targets or ()
+    settings = replace(config.settings, targets=(replace(target, tags_start_requests=True),))
+    assert read_policy_config(write_policy_config(replace(config, settings=settings))) == config
 
 
 def change_to(org: InMemoryOrg, file: str) -> None:
@@ -155,12 +163,13 @@ def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentia
         ('ci = ["publishers"]', 'ci = ["publishers", "engineering"]', "but its role engineering can"),
         ('veto = ["security"]', 'veto = ["publishers"]', "but its role publishers can"),
         ('duration = "2d"', 'requesters = ["publishers"]', "but its role publishers can"),
-        (LOCATION, "git:https://alice:hunter2@acme.example", "without credentials"),
+        (LOCATION, "web:https://alice:hunter2@acme.example", "without credentials"),
+        (LOCATION, "git:https://alice:hunter2@acme.example", "tag protection and immutable releases instead"),
+        (f'{LOCATION}"', 'git:https://acme.example/a"\ntags_start_requests = true', "tag protection"),
+        ('publisher = "ci"', "tags_start_requests = true", "tags_start_requests"),
         (LOCATION, "oci:acme.example/widget", "needs staging instead of files"),
         (LOCATION, "pypi:widget", "needs its registry's URL"),
         (LOCATION, "npm:@acme/widget", "needs its registry's URL"),
-        (LOCATION, "crates:widget", "crates: location, which is no longer supported"),
-        (LOCATION, "github:acme/widget", "github: location, which is no longer supported"),
         ("widget-{version}", "../widget", "must look like widget-{version}-*.whl"),
         ('["widget-{version}.tar.gz"]', "[]", "files"),
         ('publisher = "ci"', "manual = true", "needs a publisher"),
@@ -182,15 +191,10 @@ def test_the_machine_signer_of_a_ci_job_cannot_be_a_publisher(roles: str) -> Non
     assert re.search("No rule allows ci|ci is a publisher", error_of(lambda: first_proposal(policy)))
 
 
-@pytest.mark.parametrize(
-    ("added", "text"),
-    [
-        ("break_glass = true", "accepts break-glass releases"),
-        ("tags_start_requests = true", "ignores new tags"),
-    ],
-)
-def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening(added: str, text: str) -> None:
-    monitored = WITH.replace('publisher = "ci"', "").replace(LOCATION, "git:https://acme.example/widget")
+def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening() -> None:
+    added = "break_glass = true"
+    text = "accepts break-glass releases"
+    monitored = WITH.replace('publisher = "ci"', "")
     strict = monitored + added.replace("true", "false")
     ((change, weakens),) = differences(strict, monitored + added)
     assert weakens is True

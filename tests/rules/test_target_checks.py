@@ -8,7 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.rules.target_checks import check_target_files
 from quorumseal.statements.notes import Extension, RequestNotes, Unreadable
-from quorumseal.statements.policy_settings import Target, has_readable_settings, published_images
+from quorumseal.statements.policy_settings import Target, has_readable_settings, published_images, targets_in
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.publishers import PYPI, with_targets
@@ -59,7 +59,6 @@ MONITORED = replace(PYPI, publisher=None)
             for location in (None, "pypi:widget", "oci:acme.example/widget:1.0")
         ),
         {"publisher": None, "manual": True},
-        {"tags_start_requests": True},
     ],
 )
 def test_a_malformed_target_makes_the_settings_unreadable(changes: dict[str, Any]) -> None:
@@ -78,6 +77,20 @@ def test_a_malformed_target_makes_the_settings_unreadable(changes: dict[str, Any
 )
 def test_ordinary_locations_are_readable(location: str | None) -> None:
     assert has_readable_settings(replace(POLICY, **with_targets(replace(WHEELS, location=location))))
+
+
+def test_a_signed_policy_with_a_git_location_and_tags_start_requests_keeps_its_targets() -> None:
+    git = {
+        "name": "tags",
+        "product": "widget",
+        "files": ["git-commit.txt"],
+        "location": "git:https://acme.example/a",
+        "tags_start_requests": True,
+    }
+    notes: dict[str, Any] = {**(POLICY.notes or {}), "targets": [git, MONITORED.to_json()]}
+    policy = replace(POLICY, notes=notes)
+    assert has_readable_settings(policy)
+    assert [target.to_json() for target in targets_in(policy)] == notes["targets"]
 
 
 def test_two_targets_cannot_have_the_same_name() -> None:

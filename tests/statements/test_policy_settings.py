@@ -13,7 +13,6 @@ from quorumseal.statements.policy_settings import (
     TagPrefix,
     products_of,
     status_url_of,
-    tag_prefix_in,
 )
 from tests.harness.in_memory_org import POLICY
 from tests.harness.oidc_issuer import FakeOidcIssuer
@@ -78,10 +77,3 @@ def test_a_product_has_one_tag_prefix_which_is_literal() -> None:
     assert reread(PolicySettings(tag_prefixes=(prefix,))).tag_of("widget", "1.0") == "widget-v1.0"
     assert answer(reread, PolicySettings(tag_prefixes=(prefix, replace(prefix, prefix="")))) == MALFORMED
     assert answer(reread, replace(prefix, prefix="v\n")) == MALFORMED
-
-
-def test_a_tag_prefix_is_read_even_if_the_other_settings_are_unreadable() -> None:
-    notes: dict[str, Any] = {"tag_prefixes": [{"product": "widget", "prefix": "widget-v"}], "jobs": 7}
-    policy = replace(POLICY, notes=notes)
-    assert tag_prefix_in(policy, "widget") == "widget-v"
-    assert tag_prefix_in(policy, "gadget") == "v"

@@ -27,7 +27,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import Target
-from quorumseal.statements.shipped_list import Label, write_shipped
+from quorumseal.statements.shipped_list import Label, ShippedList, write_shipped
 from signer_agent.context import AgentContext
 from signer_agent.monitor.check import Report, open_monitor
 from signer_agent.monitor.findings import Status
@@ -40,14 +40,12 @@ from tests.harness.web import QuietHandler, http_server
 LISTING_PATHS: Final = {
     "npm": "/widget",
     "pypi": "/simple/widget/",
-    "git": "/widget.git/info/refs",
     "oci": "/v2/widget/tags/list",
 }
 KINDS: Final = tuple(LISTING_PATHS)
 _FILES: Final = {
     "npm": "widget-{version}.tgz",
     "pypi": "widget-{version}-py3-none-any.whl",
-    "git": "git-commit.txt",
     "oci": "widget",
 }
 _STAGING: Final = "ci.acme.example/widget"
@@ -65,15 +63,11 @@ def sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
-def commit_of(build: str) -> str:
-    return sha256(build.encode())[:40]
-
-
 @cache
 def content_of(kind: str, build: str) -> bytes:
     """Return the bytes of a build, which is named like its version, or anything else if it is malware."""
     if kind != "npm":
-        return f"{commit_of(build)}\n".encode()
+        return f"{build}\n".encode()
     return tarball_of("package/package.json", json.dumps({"name": "widget", "version": build}).encode())
 
 
@@ -107,7 +101,6 @@ class Registry:
     def location(self) -> str:
         return {
             "pypi": f"pypi:widget {self.url}/simple",
-            "git": f"git:{self.url}/widget.git",
             "oci": f"oci:{self.url.removeprefix('http://')}/widget",
         }.get(self.kind, f"{self.kind}:widget {self.url}")
 
@@ -130,8 +123,7 @@ class Registry:
 
     def listing(self) -> Page:
         """Return the honest listing, with an ETag."""
-        body = self._document()
-        data = body.encode(errors="surrogatepass") if isinstance(body, str) else json.dumps(body).encode()
+        data = json.dumps(self._document()).encode()
         return Page(data, headers={"Content-Type": "application/json", "ETag": f'"{sha256(data)}"'})
 
     def _hash(self, build: str) -> str:
@@ -160,13 +152,6 @@ class Registry:
                         for name, build, is_yanked in files
                     ]
                 }
-            case "git":
-                references = ""
-                for name, build in builds:
-                    reference = name if name.startswith("refs/") else f"refs/tags/{name}"
-                    line = f"{commit_of(build)} {reference}\n"
-                    references += f"{len(line) + 4:04x}{line}"
-                return f"001e# service=git-upload-pack\n0000{references}0000"
         return {"tags": list(self.builds)}
 
     def respond(self, path: str) -> Page:
@@ -269,19 +254,21 @@ class MonitorHarness:
         registry.publish(version)
         return self.approve(registry, version, action, **changes)
 
-    def acknowledge(self, label: Label, status: Status = Status.UNAPPROVED, *, name: str = "") -> None:
-        """Adopt a policy whose ``shipped.txt`` adds the items that have this status, and this name if any."""
+    def acknowledge(self, label: Label, status: Status = Status.UNAPPROVED) -> None:
+        """Adopt a policy whose ``shipped.txt`` adds the items that have this status."""
         report = self.check()
         rows = [row for row in report.rows if row.status is status]
-        if name:
-            rows = [row for row in rows if row.seen.item.name == name]
-        new = {(row.location.text, *row.seen.item.key): label for row in rows}
-        data = write_shipped({**(report.shipped or {}), **new})
+        new = {(row.location.text, *row.item.key): label for row in rows}
+        self.adopt_list({**(report.shipped or {}), **new})
+
+    def adopt_list(self, shipped: ShippedList) -> None:
+        """Adopt a policy with this ``shipped.txt``."""
+        data = write_shipped(shipped)
         self.storage[digest_of(data)] = data
         self.org.change(notes=replace(self.org.settings, shipped=digest_of(data)).to_json())
 
     def check(self) -> Report:
-        """Let a minute pass, and run a check with a new monitor, so that only the ledger carries state."""
+        """Let a minute pass, and run a check with a new monitor, so that it shares only the cache."""
         self.org.now += MINUTE
         host = cast(AgentContext, self)
         return open_monitor(host).check(host)

@@ -12,7 +12,6 @@ from quorumseal.statements.policy_settings import Target
 from signer_agent.context import AgentContext
 from signer_agent.monitor.check import Monitor, Report
 from signer_agent.monitor.fetcher import Fetcher
-from signer_agent.monitor.ledger import Ledger
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 
 
@@ -27,7 +26,7 @@ def org_with_targets(targets: Sequence[Target], **changes: Any) -> InMemoryOrg:
 
 def monitor_of(org: InMemoryOrg, directory: Path, *urls: str) -> Callable[[], Report]:
     """Create a monitor that may read the ``urls``, and return a function that runs one round of it."""
-    monitor = Monitor(Fetcher(urls, {}), Ledger(directory / "monitor.sqlite"))
+    monitor = Monitor(Fetcher(urls, {}), directory / "monitor-cache")
     context = SimpleNamespace(
         stored_log=lambda: (org.state, org.store),
         sync_if_possible=lambda **_: None,

@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs an auditor's real agent as a monitor, with a webhook receiver and a real Git server."""
+"""Runs an auditor's real agent as a monitor, with a webhook receiver."""
 
 import json
 import os
-import shutil
 import signal
-import subprocess
 from base64 import b64encode
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -13,8 +11,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Event
 from typing import Any, Final
-
-import pytest
 
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually, wait_for_event
@@ -24,7 +20,6 @@ from tests.signer_agent.publisher.harness import run_program
 AUDITOR: Final = "olga"
 CRITICAL = "critical"
 INCOMPLETE = "incomplete"
-WARNING = "warning"
 NEWS = "news"
 HEARTBEAT: Final = "heartbeat"
 _GIT_USER: Final = {
@@ -91,37 +86,6 @@ def receiving() -> Iterator[Receiver]:
 
     with http_server(Handler) as receiver.url:
         yield receiver
-
-
-@contextmanager
-def running_git_server(directory: Path) -> Iterator[str]:
-    """Serve an empty repository with ``git http-backend``, and yield its URL. Anyone can push to it."""
-    if not shutil.which("git"):
-        pytest.skip("monitoring Git tags, for lack of git")
-    directory.mkdir()
-    shell(directory, "git init -q --bare widget.git; git -C widget.git config http.receivepack true")
-
-    class Handler(QuietHandler):
-        def do_GET(self) -> None:
-            path, _, query = self.path.partition("?")
-            variables = {
-                "PATH": os.environ["PATH"],
-                "GIT_PROJECT_ROOT": str(directory),
-                "GIT_HTTP_EXPORT_ALL": "1",
-                "REQUEST_METHOD": self.command,
-                "PATH_INFO": path,
-                "QUERY_STRING": query,
-                "CONTENT_TYPE": self.headers.get("Content-Type", ""),
-            }
-            request = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            response = subprocess.check_output(["git", "http-backend"], input=request, env=variables)
-            self.wfile.write(b"HTTP/1.0 200 OK\r\n" + response)
-
-        def do_POST(self) -> None:
-            self.do_GET()
-
-    with http_server(Handler) as url:
-        yield f"{url}/widget.git"
 
 
 class Auditor:

@@ -23,7 +23,6 @@ from tests.signer_agent.monitor.fake_world import (
     MonitorHarness,
     Page,
     Registry,
-    commit_of,
     sha256,
 )
 
@@ -137,15 +136,6 @@ def test_malware_on_a_later_page_is_found(world: MonitorHarness) -> None:
 
 
 @each_kind
-def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: MonitorHarness, kind: str) -> None:
-    registry = world.start(kind, "1.0.0", "1.1.0")
-    world.approve(registry, "1.1.0", "revoke")
-    world.expect("critical: * still served.")
-    registry.break_listing(Registry(kind).listing())
-    world.expect("critical: * still served.", "unknown: *")
-
-
-@each_kind
 @pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\ud800", "3\udc80"], ids=ascii)
 @pytest.mark.slow
 def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_finding(
@@ -154,8 +144,7 @@ def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_
     registry = world.start(kind, "1.0.0")
     registry.builds = {name: "malware", **registry.builds}
     registry.dist_tags["latest"] = name
-    # Git sends bytes, so a surrogate arrives as invalid UTF-8, which is escaped and reported as unapproved.
-    result = world.run(exit_code=3 if kind == "git" and name > "2\xff" else 7)
+    result = world.run(exit_code=7)
     assert result.out.replace("\n", "").isprintable()
     registry.publish("6.6.6")
     assert "6.6.6" in world.run(exit_code=3).out
@@ -296,8 +285,29 @@ def test_an_html_index_page_is_read(world: MonitorHarness) -> None:
     world.expect("unknown: *")
 
 
-def test_an_annotated_tag_is_judged_by_its_commit(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0")
-    registry.builds = {"refs/heads/main": "work", "1.0": "tag object", "1.0^{}": "1.0"}
-    world.expect()
-    assert [row.seen.item.key for row in world.check().rows] == [("1.0", commit_of("1.0"))]
+@pytest.mark.parametrize(
+    "page",
+    [
+        Page(b'{"files": [], "project-status": {"status": "quarantined"}}', headers=JSON),
+        Page(b'<meta name="pypi:project-status" content="quarantined">'),
+    ],
+    ids=["json", "html"],
+)
+def test_a_quarantined_project_is_called_that(world: MonitorHarness, page: Page) -> None:
+    world.start("pypi", "1.0").break_listing(page)
+    assert "the index has quarantined the project" in world.run(exit_code=7).text
+
+
+def test_an_oversized_tarball_makes_the_check_incomplete(
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.monitor.downloads.MAX_DOWNLOAD_BYTES", 10)
+    world.start("npm", "1.0.0")
+    world.expect("unknown: *a download failed*")
+
+
+def test_an_unreadable_image_tag_makes_the_check_incomplete_and_hides_no_other(world: MonitorHarness) -> None:
+    registry = world.start("oci", "1.0.0")
+    registry.publish("6.6.6")
+    registry.overrides["/v2/widget/manifests/1.0.0"] = Page(status=500)
+    world.expect("critical: *6.6.6*", "unknown: *")

@@ -35,20 +35,14 @@ def test_a_signed_location_without_a_url_makes_the_check_incomplete(world: Monit
     world.expect("unknown: * lacks the registry's URL.")
 
 
-def test_a_git_location_without_a_scheme_makes_the_check_incomplete(world: MonitorHarness) -> None:
-    world.start("git", location="git:git.acme.example/widget")
-    world.expect("unknown: * must start with https://.")
-
-
-def test_a_rollback_of_latest_is_found_among_kept_versions(world: MonitorHarness) -> None:
-    registry = world.start("npm")
-    for version in ("1.0.0", "1.1.0"):
-        registry.publish(version)
-        registry.dist_tags["latest"] = version
-        world.acknowledge(Label.KEPT)
-    world.run(exit_code=0)
-    registry.dist_tags["latest"] = "1.0.0"
-    assert "was moved back" in world.run(exit_code=3).out
+def test_a_signed_git_location_is_named_as_not_monitored(world: MonitorHarness) -> None:
+    registry = world.add_registry("pypi")
+    git = registry.target(name="tags", location="git:https://acme.example/widget", tags_start_requests=True)
+    world.watch(git)
+    world.run(exit_code=7)
+    world.watch(registry.target(), git)
+    world.ship(registry, "1.0")
+    assert "The target tags is not monitored" in world.run(exit_code=0).text
 
 
 def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_listing_fails(
@@ -64,10 +58,18 @@ def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_list
     assert not (world.directory / "shipped.txt").exists()
 
 
-def test_a_damaged_ledger_makes_the_monitor_fail(world: MonitorHarness) -> None:
-    world.start("pypi", "1.0")
-    (world.directory / "monitor.sqlite").write_bytes(b"damaged" * 100)
-    assert "ledger" in world.run(exit_code=7).out
+@pytest.mark.slow
+def test_a_damaged_or_unwritable_cache_changes_no_result(world: MonitorHarness) -> None:
+    world.start("npm", "1.0.0")
+    world.expect()
+    cache = world.directory / "monitor-cache"
+    (entry,) = cache.iterdir()
+    entry.write_bytes(b"\xff damaged")
+    world.expect()
+    entry.unlink()
+    cache.rmdir()
+    cache.touch()
+    world.expect()
 
 
 def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarness) -> None:
@@ -79,12 +81,10 @@ def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarnes
     registry.removed.append("1.0.1")
     document = world.run("--json", exit_code=3).json
     items = document["items"]
-    assert [
-        (item["name"], item["status"], item["served"], item["approvers"], item["late"]) for item in items
-    ] == [
-        ("0.9.0", "kept", "yes", None, None),
-        ("1.0.0", "approved", "yes", ["alice", "carol"], False),
-        ("1.0.1", "unapproved", "no", None, None),
+    assert [(item["name"], item["status"], item["withdrawn"], item["approvers"]) for item in items] == [
+        ("0.9.0", "kept", False, None),
+        ("1.0.0", "approved", False, ["alice", "carol"]),
+        ("1.0.1", "unapproved", True, None),
     ]
     assert items[1]["release"] == "widget@1.0.0"
     assert items[1]["request"] == request.digest
@@ -98,10 +98,10 @@ def test_incomplete_json_output_has_exit_code_7(world: MonitorHarness) -> None:
 
 
 def test_the_export_names_no_approvers_for_a_release_that_a_new_log_dropped(world: MonitorHarness) -> None:
-    world.start("git", "1.0")
+    world.start("pypi", "1.0")
     start_log_that_drops_releases(world.org)
     world.acknowledge(Label.KEPT)
 
     [item] = json.loads(world.run("--json", exit_code=0).out)["items"]
 
-    assert (item["status"], item["release"], item["approvers"], item["late"]) == ("kept", None, None, None)
+    assert (item["status"], item["release"], item["approvers"]) == ("kept", None, None)

@@ -11,12 +11,12 @@ from quorumseal.replay.log_state import revocations_of
 from quorumseal.statements.shipped_list import Label, read_shipped
 from signer_agent.monitor.findings import Status
 from tests.harness.documents import DAY, MINUTE, subject
-from tests.harness.in_memory_org import start_log_that_discards, start_log_that_drops_releases
+from tests.harness.in_memory_org import start_log_that_drops_releases
 from tests.rules.delivery_helpers import report
 from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page, Registry, content_of
 
 each_kind = pytest.mark.parametrize("kind", KINDS)
-each_kind_with_tags = pytest.mark.parametrize("kind", ["npm", "git", "oci"])
+each_kind_with_tags = pytest.mark.parametrize("kind", ["npm", "oci"])
 
 
 def point_latest(registry: Registry, version: str) -> None:
@@ -29,37 +29,42 @@ def lifts(world: MonitorHarness) -> frozenset[str]:
 
 @each_kind
 @pytest.mark.slow
-def test_an_unapproved_version_stays_a_finding_after_its_removal_until_it_is_listed(
+def test_an_unapproved_version_is_critical_while_it_is_served_even_if_it_is_listed_as_bad(
     world: MonitorHarness, kind: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
     world.expect()
     registry.publish("1.0.1")
     world.expect("critical: *1.0.1* was not approved.")
-    del registry.builds["1.0.1"]
-    world.expect("critical: *1.0.1* was not approved. That content is no longer served.")
     world.acknowledge(Label.BAD)
-    world.expect()
-    registry.publish("1.0.1")
     world.expect("critical: *1.0.1* is listed as bad, but is still served.")
+    del registry.builds["1.0.1"]
+    world.expect()
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+def test_a_bad_python_file_is_critical_until_it_is_deleted(world: MonitorHarness, is_revoked: bool) -> None:
+    registry = world.start("pypi", "1.0", "1.1")
+    registry.withdrawn.add("1.1")
+    if is_revoked:
+        world.approve(registry, "1.1", "revoke")
+        world.acknowledge(Label.BAD, Status.INVALID)
+    else:
+        registry.publish("1.1", "malware")
+        world.acknowledge(Label.BAD)
+    assert "is listed as bad, but is still served. Delete the file" in world.run(exit_code=3).text
+    del registry.builds["1.1"]
+    world.expect()
 
 
 @each_kind
-def test_replaced_bytes_stay_a_finding_after_they_are_restored(world: MonitorHarness, kind: str) -> None:
+def test_replaced_bytes_are_critical_until_they_are_restored(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0")
     world.expect()
     registry.publish("1.0.0", "malware")
-    world.expect("critical: *1.0.0* unapproved content.")
-    registry.publish("1.0.0")
-    world.expect("critical: *1.0.0* unapproved content. That content is no longer served.")
-
-
-@each_kind
-def test_other_bytes_under_an_approved_version_are_found_by_the_first_check(
-    world: MonitorHarness, kind: str
-) -> None:
-    world.start(kind, "1.0.0").publish("1.0.0", "malware")
     world.expect("critical: *1.0.0* was not approved.")
+    registry.publish("1.0.0")
+    world.expect()
 
 
 @each_kind
@@ -69,13 +74,12 @@ def test_approved_bytes_under_another_version_are_critical(world: MonitorHarness
 
 
 @each_kind
-def test_a_later_approval_ends_a_finding_and_is_shown_as_late(world: MonitorHarness, kind: str) -> None:
+def test_a_later_approval_ends_a_finding(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0")
     registry.publish("1.0.1")
     world.expect("critical: *1.0.1*")
     world.approve(registry, "1.0.1")
     world.expect()
-    assert [row.is_late for row in world.check().rows] == [False, True]
 
 
 def test_an_approval_during_the_check_causes_no_finding(world: MonitorHarness) -> None:
@@ -85,29 +89,12 @@ def test_an_approval_during_the_check_causes_no_finding(world: MonitorHarness) -
     world.expect()
 
 
-@pytest.mark.parametrize("tags_start_requests", [None, True])
-@pytest.mark.parametrize(
-    "name", ["1.0", "v1", "v1.0", "v1.0-fix", "latest", "refs/heads/v1", "refs/heads/v1.0"]
-)
-def test_an_unapproved_commit_under_a_ref_named_like_an_approved_version_is_critical(
-    world: MonitorHarness, name: str, tags_start_requests: bool | None
-) -> None:
-    registry = world.start("git", tags_start_requests=tags_start_requests)
-    world.approve(registry, "1.0")
-    registry.builds |= {"v1.0": "1.0", "v1": "1.0"}
-    world.expect()
-    registry.publish(name, "malware")
-    world.expect(f"critical: The * {name.removeprefix('refs/heads/')} of *approved*")
-
-
 @pytest.mark.parametrize(
     ("kind", "name", "remedy"),
     [
-        ("git", "6.6.6", "Restore the tag"),
-        ("git", "refs/heads/v6", "Restore the branch"),
         ("oci", "6.6.6", "Restore the tag"),
         ("npm", "6.6.6", "Deprecate the version"),
-        ("pypi", "6.6.6", "Yank or delete the file"),
+        ("pypi", "6.6.6", "Delete the file"),
     ],
 )
 def test_the_advice_for_an_unapproved_item_fits_its_kind(
@@ -115,26 +102,6 @@ def test_the_advice_for_an_unapproved_item_fits_its_kind(
 ) -> None:
     world.start(kind).publish(name, "malware")
     assert f"replace every token and notify the registry. {remedy}" in world.check().findings[0].advice
-
-
-def test_a_tag_that_starts_a_request_is_ignored_until_its_version_is_approved(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0", tags_start_requests=True)
-    registry.builds |= {"v1.1": "1.1", "v1.2": "malware"}
-    world.expect()
-    world.approve(registry, "1.1")
-    world.approve(registry, "1.2")
-    world.expect("critical: The tag v1.2 *")
-    assert not any(row.is_late for row in world.check().rows)
-
-
-def test_moving_a_tag_listed_as_kept_is_critical_even_if_tags_start_requests(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0")
-    registry.publish("v0.9")
-    world.acknowledge(Label.KEPT)
-    settings = replace(world.org.settings, targets=(registry.target(tags_start_requests=True),))
-    world.org.change(notes=settings.to_json())
-    registry.publish("v0.9", "malware")
-    world.expect("critical: The tag v0.9 * was moved to unapproved content.")
 
 
 @pytest.mark.parametrize("build", ["malware", "1.0"])
@@ -185,7 +152,6 @@ def test_an_expired_break_glass_release_is_critical_until_it_is_ratified(world: 
     world.expect("critical: *1.0.0* is an expired break-glass release, but is still served.")
     world.approve(registry, "1.0.0")
     world.expect()
-    assert not any(row.is_late for row in world.check().rows)
 
 
 @pytest.mark.parametrize("dist", [None, [], {"tarball": "\ud800", "integrity": {"a": 1}}, {"integrity": 1}])
@@ -213,7 +179,6 @@ def test_a_revoked_or_held_release_is_critical_until_that_is_lifted(
     world.expect(f"critical: * {words}, but is still served.")
     world.approve(registry, "1.0.0", lifts=lifts(world))
     world.expect()
-    assert not world.check().rows[0].is_late
 
 
 @pytest.mark.parametrize("kind", ["npm", "pypi"])
@@ -221,7 +186,7 @@ def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: Monit
     registry = world.start(kind, "1.0.0", "1.1.0", "1.2.0")
     world.approve(registry, "1.0.0", "revoke")
     world.approve(registry, "1.1.0", "revoke")
-    world.expect("critical: *1.1.0*", "critical: *1.0.0*")
+    world.expect("critical: *1.0.0*", "critical: *1.1.0*")
     registry.withdrawn.add("1.0.0")
     del registry.builds["1.1.0"]
     world.expect()
@@ -287,10 +252,22 @@ def test_an_npm_version_that_came_and_went_between_two_checks_is_critical(world:
     registry = world.start("npm", "1.0.0")
     world.expect()
     registry.removed.append("1.0.1")
-    world.expect("critical: *1.0.1* was published and removed before it could be checked.")
-    registry.removed.clear()
-    world.expect("critical: *1.0.1*")
+    world.expect("critical: *1.0.1* was published without approval, and then removed.")
     world.acknowledge(Label.BAD)
+    world.expect()
+    registry.publish("1.0.1")
+    world.expect("critical: *1.0.1* was not approved.")
+
+
+@pytest.mark.slow
+def test_removing_a_released_or_listed_npm_version_causes_no_finding(world: MonitorHarness) -> None:
+    registry = world.start("npm", "1.0.0", "1.0.1")
+    world.approve(registry, "1.0.1", "revoke")
+    for version, label in ("0.9.0", Label.KEPT), ("6.6.6", Label.BAD):
+        registry.publish(version)
+        world.acknowledge(label)
+    registry.builds = {"1.0.0": "1.0.0"}
+    registry.removed = ["0.9.0", "1.0.1", "6.6.6"]
     world.expect()
 
 
@@ -305,32 +282,6 @@ def test_a_failed_download_is_incomplete_only_for_an_approved_version_and_is_ret
     world.expect("critical: *1.0.1*", "unknown: *")
     registry.overrides.clear()
     world.expect("critical: *1.0.1*")
-
-
-@each_kind_with_tags
-@pytest.mark.parametrize("remedy", ["restore", "revoke"])
-def test_moving_latest_back_is_critical(world: MonitorHarness, kind: str, remedy: str) -> None:
-    registry = world.start(kind, "1.0.0", "1.1.0")
-    for version in ("1.0.0", "1.1.0"):
-        point_latest(registry, version)
-        world.expect()
-    point_latest(registry, "1.0.0")
-    world.expect("critical: The tag latest * was moved back to an earlier release.")
-    if remedy == "restore":
-        point_latest(registry, "1.1.0")
-    else:
-        world.approve(registry, "1.1.0", remedy)
-        del registry.builds["1.1.0"]
-    world.expect()
-
-
-def test_a_tag_that_moves_forward_during_an_incomplete_check_is_not_a_rollback(world: MonitorHarness) -> None:
-    registry = world.start("oci", "1.0.0", "1.1.0")
-    point_latest(registry, "1.0.0")
-    world.expect()
-    point_latest(registry, "1.1.0")
-    registry.overrides["/v2/widget/manifests/1.0.0"] = Page(status=500)
-    world.expect("unknown: *")
 
 
 @each_kind_with_tags
@@ -365,36 +316,6 @@ def test_a_release_that_a_new_log_dropped_is_critical_until_it_is_listed_as_kept
     world.expect()
 
 
-def test_the_tag_of_a_dropped_release_is_still_watched_if_tags_start_requests(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0", tags_start_requests=True)
-    start_log_that_drops_releases(world.org)
-    registry.publish("v2.0")
-    world.expect("critical: The tag 1.0 * was not approved.")
-    world.acknowledge(Label.KEPT)
-    world.expect()
-
-    registry.publish("1.0", "malware")
-    world.expect("critical: The tag 1.0 * was moved to unapproved content.")
-
-
-def test_the_tag_of_a_version_that_a_recovery_discarded_is_watched(world: MonitorHarness) -> None:
-    registry = world.start("git", tags_start_requests=True)
-    registry.builds |= {"v1.0": "malware", "v2.0": "2.0"}
-    world.expect()
-    start_log_that_discards(world.org, "widget@1.0", "gadget@2.0")
-    world.expect("critical: The tag v1.0 * was not approved.")
-
-
-def test_the_tag_of_a_revoked_emergency_is_watched_where_emergencies_do_not_count(
-    world: MonitorHarness,
-) -> None:
-    registry = world.start("git", tags_start_requests=True)
-    world.ship(registry, "1.0", "break-glass")
-    world.expect()
-    world.approve(registry, "1.0", "revoke")
-    world.expect("critical: The tag 1.0 * was not approved.")
-
-
 def test_two_products_can_share_a_location(world: MonitorHarness) -> None:
     registry = world.add_registry("pypi")
     world.watch(registry.target(), registry.target(name="gadget", product="gadget"))
@@ -414,25 +335,6 @@ def test_unapproved_bytes_are_critical_even_with_a_delivery_receipt(world: Monit
     world.expect("critical: * was not approved.")
 
 
-def test_an_approved_item_without_a_started_receipt_is_a_warning(world: MonitorHarness) -> None:
-    registry = world.start("pypi", publisher="pub")
-    request = world.ship(registry, "1.0")
-    world.expect("warning: * Someone else may have credentials.")
-    report(world.org, request, "started", target="pypi")
-    world.expect()
-
-
-def test_a_delivery_that_is_not_served_after_an_hour_is_a_warning(world: MonitorHarness) -> None:
-    registry = world.start("pypi", publisher="pub")
-    for request in (world.ship(registry, "1.0"), world.approve(registry, "1.1")):
-        report(world.org, request, "started delivered", target="pypi")
-    world.expect()
-    world.org.wait(60 * MINUTE)
-    world.expect("warning: widget@1.1 was delivered over an hour ago*")
-    registry.publish("1.1")
-    world.expect()
-
-
 def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: MonitorHarness) -> None:
     registry = world.start("pypi", publisher="pub")
     report(world.org, world.ship(registry, "1.0"), "started", target="pypi")
@@ -442,16 +344,6 @@ def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: MonitorHa
     world.expect("critical: *pub*")
     world.org.cosign_checkpoint("pub")
     world.expect()
-
-
-def test_a_withdrawn_or_removed_item_is_a_warning(world: MonitorHarness) -> None:
-    registry = world.start("pypi", "1.0.0", "1.1.0")
-    registry.publish("0.9.0")
-    world.acknowledge(Label.KEPT)
-    registry.withdrawn.add("1.0.0")
-    del registry.builds["0.9.0"]
-    world.expect("warning: *1.0.0* was yanked or deprecated.", "warning: *0.9.0* was removed.")
-    assert "yanked" in world.run(exit_code=0).out
 
 
 def test_malware_is_found_while_the_coordinator_is_unreachable(world: MonitorHarness) -> None:
@@ -496,7 +388,7 @@ def test_accept_drafts_new_items_as_bad_and_the_unsigned_draft_clears_no_finding
         "0.9": "bad",
         "0.9.1": "bad",
     }
-    world.expect("critical: *0.9.1*", "critical: *0.9-*")
+    world.expect("critical: *0.9-*", "critical: *0.9.1*")
 
 
 def test_accept_refuses_if_the_list_is_withheld(world: MonitorHarness) -> None:

@@ -8,11 +8,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.statements.shipped_list import Label
-from signer_agent.monitor.items import Item
-from signer_agent.monitor.ledger import Ledger, Sighting
-from tests.harness.documents import START
-from tests.signer_agent.monitor.fake_world import MonitorHarness, commit_of
+from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page
 
 
 def lines_run_by(action: Callable[[], object]) -> int:
@@ -33,13 +29,10 @@ def lines_run_by(action: Callable[[], object]) -> int:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["v9.{}", "1-{}", "1.0-{}"])
-def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
-    world: MonitorHarness, name: str
-) -> None:
-    registry = world.start("git", "1.0")
+def test_the_cost_of_a_flood_does_not_depend_on_the_number_of_releases(world: MonitorHarness) -> None:
+    registry = world.start("npm", "1.0")
     costs = []
-    registry.builds |= {name.format(number): "malware" for number in range(1000)}
+    registry.builds |= {f"9.{number}": "malware" for number in range(1000)}
     world.check()
     for first in (1, 31):
         costs.append(lines_run_by(world.check))
@@ -49,54 +42,44 @@ def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("label", [None, Label.KEPT])
-def test_the_cost_of_a_tag_that_moves_often_is_linear(world: MonitorHarness, label: Label | None) -> None:
-    registry = world.start("git", "1.0")
-    costs = []
-    ledger = Ledger(world.directory / "monitor.sqlite")
-    for moves in (500, 2000):
-        items = (
-            Item(name="v2", tag="v2", version="v2", fingerprint=commit_of(str(move))) for move in range(moves)
-        )
-        sightings = (Sighting(item=item, since=START, was_available=True) for item in items)
-        ledger.save_sightings(registry.location, sightings)
-        registry.publish("v2", "newest")
-        if label:
-            world.acknowledge(label)
-        costs.append(lines_run_by(world.check))
-    assert costs[1] < costs[0] * 5
-
-
-def test_a_flood_of_tags_does_not_push_a_moved_tag_off_the_screen(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0")
-    world.check()
-    registry.publish("1.0", "malware")
-    world.check()
-    registry.builds |= {f"v9.{number}": "malware" for number in range(100)}
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_flood_does_not_push_a_replaced_release_off_the_screen(world: MonitorHarness, kind: str) -> None:
+    registry = world.start(kind, "5.0.0")
+    registry.builds = {f"{major}.{minor}": "malware" for major in (1, 9) for minor in range(50)}
+    registry.publish("5.0.0", "malware")
     output = world.run(exit_code=3).out
-    assert "The tag 1.0 " in output
+    assert "5.0.0" in output
     assert "the other 81" in output
 
 
-@pytest.mark.parametrize("kind", ["git", "oci", "npm"])
-def test_too_many_items_are_critical_and_end_no_finding(
+def test_removed_versions_do_not_push_a_served_one_off_the_screen(world: MonitorHarness) -> None:
+    registry = world.start("npm")
+    registry.publish("6.6.6")
+    registry.removed = [f"1.0.{patch}" for patch in range(30)]
+    assert "6.6.6" in world.run(exit_code=3).out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
+def test_too_many_items_make_the_check_incomplete_and_those_that_were_read_are_judged(
     world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
-    for module in ("readers", "check"):
-        monkeypatch.setattr(f"signer_agent.monitor.{module}.MAX_ITEMS", 10)
-    registry = world.start(kind, "1.0.0", tags_start_requests=kind == "git" or None)
-    world.approve(registry, "1.0.0", "revoke")
-    world.check()
-    registry.builds = {f"9.{number}": "malware" for number in range(20)} | registry.builds
-    findings = "\n".join(world.findings())
-    assert "more than 10 items" in findings
-    assert "was revoked, but is still served" in findings
+    monkeypatch.setattr("signer_agent.monitor.readers.MAX_ITEMS", 2)
+    registry = world.start(kind, "1.0", "1.1.0")
+    world.run(exit_code=0)
+    world.ship(registry, "1.2.0")
+    registry.publish("6.6.666")
+    assert "it lists too many items" in world.run(exit_code=7).text
+    registry.publish("1.0", "malware")
+    world.expect("critical: *1.0* was not approved.", "unknown: * too many items.")
 
 
-def test_dist_tags_do_not_multiply_large_metadata_in_the_ledger(world: MonitorHarness) -> None:
+@pytest.mark.parametrize("is_missing", [False, True])
+def test_dist_tags_do_not_multiply_downloads(world: MonitorHarness, is_missing: bool) -> None:
     registry = world.start("npm", "1.0.0")
-    registry.publish("1.0.1")
-    registry.metadata["1.0.1"] = {"dependencies": {"evil": "x" * 100_000}, "dist": {"tarball": "x" * 100_000}}
-    registry.dist_tags = {f"tag-{number}": "1.0.1" for number in range(100)}
-    assert len(world.findings()) == 101
-    assert (world.directory / "monitor.sqlite").stat().st_size < 1 << 20
+    registry.publish("1.0.0", "malware")
+    registry.dist_tags = {f"tag-{number}": "1.0.0" for number in range(100)}
+    if is_missing:
+        registry.overrides["/tarballs/malware"] = Page(status=404)
+    world.check()
+    assert [path for path, _, _ in registry.requests] == ["/widget", "/tarballs/malware"]

@@ -62,7 +62,7 @@ def release_and_deliver(team: ProcessOrg, publisher: PublisherProcess, version: 
     publisher.wait_for(*(f"Delivered widget {version} to widget-{kind}" for kind in ("npm", "pypi")))
 
 
-def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_repaired(
+def test_honest_releases_cause_no_finding_and_a_revocation_can_be_repaired(
     team: ProcessOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, count: Callable[..., int]
 ) -> None:
     for name in [name for name in os.environ if name.lower().startswith("npm_config_")]:
@@ -98,17 +98,7 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
         assert report["findings"] == []
         served = [item for item in report["items"] if not item["name"].startswith("tag ")]
         assert len(served) == 3 * len(versions)
-        assert {(item["status"], item["late"]) for item in report["items"]} == {("approved", False)}
-
-        # Unlike an unapproved item, these two findings end when the registry is repaired.
-        highest = [version for version in versions if version.endswith(".0")][-1]
-        shell(team.computer("publisher"), "npm dist-tag add @acme/widget@1.0.0 latest")
-        repair(
-            auditor,
-            "The tag latest of npm:@acme/widget was moved back to an earlier release.",
-            f"npm dist-tag add @acme/widget@{highest} latest",
-        )
-        assert auditor.findings(exit_code=0) == []
+        assert {item["status"] for item in report["items"]} == {"approved"}
 
         team.run("bob", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         team.run("alice", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")

@@ -26,7 +26,6 @@ from tests.signer_agent.monitor.live_harness import (
     change_policy,
     receiving,
     release,
-    running_git_server,
     shell,
 )
 from tests.signer_agent.publisher.harness import (
@@ -53,11 +52,6 @@ product = "widget"
 location = "pypi:widget {pypi}/simple"
 files = ["widget-{{version}}-*.whl"]
 
-[targets.widget-git]
-product = "widget"
-location = "git:{git}"
-files = ["git-commit.txt"]
-
 [targets.widget-image]
 product = "widget"
 location = "oci:{images}/widget"
@@ -67,7 +61,7 @@ staging = "{images}/staging"
 
 @dataclass
 class AttackedRegistries:
-    """An organization with one approved release in four registries, and an attacker who can write to them.
+    """An organization with one approved release in three registries, and an attacker who can write to them.
 
     Each attack returns the start of the sentence that must report it.
     """
@@ -79,10 +73,9 @@ class AttackedRegistries:
     packument: Path
     """The file in which Verdaccio stores the package's metadata."""
     pypi: PythonIndex
-    git: str
     images: str
     home: Path
-    """A directory with the registries' credentials and a clone of the Git repository."""
+    """A directory with the registries' credentials."""
     numbers: Iterator[int] = field(default_factory=lambda: count(1))
 
     def run(self, script: str) -> str:
@@ -117,12 +110,6 @@ class AttackedRegistries:
         )
         return f"The file {name} of pypi:widget"
 
-    def move_git_tag(self) -> str:
-        """Point a released tag to another commit, as in the tj-actions incident."""
-        self.run(f"git commit -q --allow-empty -m {next(self.numbers)}")
-        self.run(f"git push -q --force {self.git} HEAD:refs/tags/v{VERSION}")
-        return f"The tag v{VERSION} of git:{self.git}"
-
     def replace_image_tag(self) -> str:
         """Push another image under a released tag, as in the Trivy incident."""
         self.push_image(f"{self.images}/widget:{VERSION}")
@@ -147,14 +134,13 @@ INCIDENTS = (
     AttackedRegistries.publish_new_version,
     AttackedRegistries.publish_older_line,
     AttackedRegistries.add_wheel,
-    AttackedRegistries.move_git_tag,
     AttackedRegistries.replace_image_tag,
 )
 
 
 @pytest.fixture(scope="module")
 def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AttackedRegistries]:
-    if missing := [name for name in ("crane", "docker-registry", "git", "curl") if not shutil.which(name)]:
+    if missing := [name for name in ("crane", "docker-registry", "curl") if not shutil.which(name)]:
         pytest.skip(f"replays of incidents, for lack of {', '.join(missing)}")
     directory = tmp_path_factory.mktemp("registries")
     images = free_address()
@@ -164,28 +150,25 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AttackedRegistri
     with ExitStack() as stack:
         npm = stack.enter_context(running_verdaccio(directory / "npm"))
         pypi = stack.enter_context(running_pypiserver(directory / "pypi"))
-        git = stack.enter_context(running_git_server(directory / "git"))
         stack.enter_context(serving(images, directory, "docker-registry", "serve", settings))
         receiver = stack.enter_context(receiving())
         team = stack.enter_context(open_process_org(tmp_path_factory.mktemp("team"))).create_organization()
-        change_policy(team, TARGETS.format(npm=npm.url, pypi=pypi.url, git=git, images=images))
+        change_policy(team, TARGETS.format(npm=npm.url, pypi=pypi.url, images=images))
         team.allow_registry(images, "alice", "bob", "carol")
-        auditor = Auditor(team, receiver, [npm.url, pypi.url, git, f"oci://{images}"])
+        auditor = Auditor(team, receiver, [npm.url, pypi.url, f"oci://{images}"])
         team.stop()
         packument = directory / "npm/storage/@acme/widget/package.json"
         world = AttackedRegistries(
-            team, auditor, team.serve(), npm, packument, pypi, git, images, team.computer("alice")
+            team, auditor, team.serve(), npm, packument, pypi, images, team.computer("alice")
         )
         npm.log_in(world.home)
-        world.run("git init -q; git commit -q --allow-empty -m widget; git rev-parse HEAD > git-commit.txt")
         world.push_image(f"{images}/staging:1")
         world.run(f"crane mutate --user 1000 --set-platform linux/amd64 {images}/staging:1")
         wheel = build_wheel(world.home, VERSION)
         tarball = build_tarball(world.home, VERSION)
-        release(team, VERSION, f"{wheel.name} {tarball.name} git-commit.txt --image {images}/staging:1")
+        release(team, VERSION, f"{wheel.name} {tarball.name} --image {images}/staging:1")
         world.upload(wheel)
         world.run(f"npm publish {tarball}; crane copy {images}/staging:1 {images}/widget:{VERSION}")
-        world.run(f"git tag -a -m widget v{VERSION}; git push -q {git} v{VERSION}")
         assert auditor.findings(exit_code=0) == []
         auditor.start()
         auditor.wait_for_checks(1)
@@ -255,15 +238,7 @@ def test_a_version_that_is_removed_between_two_checks_is_found_only_if_the_regis
         world.packument.write_text(json.dumps(document))
         start = len(world.auditor.receiver.events)
     world.assert_announced([subject], start, world.auditor.wait_for_checks(1, start))
-    assert "published and removed" in world.findings_about(subject)[0]["text"]
-
-
-def test_an_npm_version_stays_a_finding_after_the_attacker_removes_it(world: AttackedRegistries) -> None:
-    subject = world.publish_older_line()
-    assert world.findings_about(subject)
-    world.run(f"npm unpublish @acme/widget@{subject.split()[2]}")
-    (finding,) = world.findings_about(subject)
-    assert finding["text"].endswith("was not approved. That content is no longer served.")
+    assert "and then removed" in world.findings_about(subject)[0]["text"]
 
 
 def test_the_finding_stays_after_the_npm_tags_are_restored_and_the_version_is_deprecated(
@@ -281,27 +256,10 @@ def test_the_finding_stays_after_the_npm_tags_are_restored_and_the_version_is_de
     assert [finding["text"] for finding in world.findings_about(subject)] == [f"{subject} was not approved."]
 
 
-def test_the_findings_stay_after_the_git_and_image_tags_are_restored(
-    world: AttackedRegistries,
-) -> None:
-    subjects = world.move_git_tag(), world.replace_image_tag()
-    assert all(world.findings_about(subject) for subject in subjects)
-    commit = world.run("cat git-commit.txt")
+def test_restoring_an_image_tag_ends_its_finding(world: AttackedRegistries) -> None:
+    world.add_wheel()  # This finding remains, so the exit code does not depend on the other tests.
+    subject = world.replace_image_tag()
+    assert world.findings_about(subject)
     digest = world.run(f"crane digest {world.images}/staging:1")
-    world.run(f"git push --force {world.git} {commit}:refs/tags/v{VERSION}")
     world.run(f"crane tag {world.images}/widget@{digest} {VERSION}")
-    for subject in subjects:
-        endings = {finding["text"].partition(" was ")[2] for finding in world.findings_about(subject)}
-        assert endings == {"moved to unapproved content. That content is no longer served."}
-
-
-def test_the_findings_stay_after_an_unexpected_git_tag_and_branch_are_deleted(
-    world: AttackedRegistries,
-) -> None:
-    subjects = f"The tag v9 of git:{world.git}", f"The branch v1.4.9 of git:{world.git}"
-    world.run(f"git push -q {world.git} HEAD:refs/tags/v9 HEAD:refs/heads/v1.4.9")
-    assert all(world.findings_about(subject) for subject in subjects)
-    world.run(f"git push {world.git} :refs/tags/v9 :refs/heads/v1.4.9")
-    for subject in subjects:
-        (finding,) = world.findings_about(subject)
-        assert finding["text"] == f"{subject} was not approved. That content is no longer served."
+    assert world.findings_about(subject) == []

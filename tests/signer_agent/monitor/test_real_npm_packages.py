@@ -61,7 +61,7 @@ def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path
         report = run_monitor()
     assert fields >= {"bin", "peerDependencies", "optionalDependencies", "install", "postinstall"}
     assert [finding.text for finding in report.having(Severity.CRITICAL)] == []
-    assert [row.status for row in report.rows if not row.seen.item.tag] == [Status.APPROVED] * 100
+    assert [row.status for row in report.rows if not row.item.tag] == [Status.APPROVED] * 100
 
 
 def test_what_npm_publish_rewrites_is_accepted_but_similar_changes_are_not(tmp_path: Path) -> None:

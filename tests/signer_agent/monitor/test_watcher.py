@@ -28,7 +28,6 @@ from tests.signer_agent.monitor.live_harness import (
     HEARTBEAT,
     INCOMPLETE,
     NEWS,
-    WARNING,
     Receiver,
     receiving,
 )
@@ -117,16 +116,36 @@ def test_a_flood_of_findings_is_one_message(host: Host) -> None:
     assert host.check() == [HEARTBEAT]
 
 
-def test_removed_items_do_not_push_a_served_item_out_of_a_message(host: Host) -> None:
+@pytest.mark.slow
+def test_a_critical_finding_is_retried_until_it_is_sent_even_after_it_ends(host: Host) -> None:
+    host.restart("hook", "pager")
+    host.check()
+    host.receiver.failing = {"hook"}
     host.publish_unapproved("6.6")
-    host.check()
-    served = dict(host.files)
-    host.publish_unapproved(*range(25))
-    host.check(MINUTE)
-    host.files = served
-    host.restart()
-    host.check()
-    assert "26 critical findings. The file widget-6.6.tar.gz" in host.last(CRITICAL)
+    assert host.check() == [CRITICAL]
+    del host.files["widget-6.6.tar.gz"]
+    assert host.check(MINUTE) == []
+    host.receiver.failing = set()
+    assert host.check(MINUTE) == [CRITICAL, HEARTBEAT]
+    assert "1 critical finding. The file widget-6.6.tar.gz" in host.last(CRITICAL)
+
+    host.publish_unapproved("6.6")
+    assert host.check() == [CRITICAL, CRITICAL, HEARTBEAT]
+    del host.files["widget-6.6.tar.gz"]
+    assert host.check(120 * MINUTE) == [HEARTBEAT]
+
+
+@pytest.mark.slow
+def test_a_flood_does_not_displace_an_unsent_finding(host: Host) -> None:
+    honest = dict(host.files)
+    host.receiver.failing = {"hook"}
+    for versions in ["6.6"], range(1100):
+        host.publish_unapproved(*versions)
+        host.check()
+        host.files = dict(honest)
+    host.receiver.failing = set()
+    assert host.check() == [CRITICAL, HEARTBEAT]
+    assert "1,000 critical findings. The file widget-6.6.tar.gz" in host.last(CRITICAL)
 
 
 def test_a_critical_finding_is_repeated_every_hour_and_a_new_one_is_announced_at_once(host: Host) -> None:
@@ -164,19 +183,10 @@ def test_a_check_that_raises_an_error_counts_as_incomplete(
     assert host.check(9 * MINUTE) == [INCOMPLETE]
 
 
-def test_a_broken_ledger_is_announced(host: Host) -> None:
-    (host.directory / "monitor.sqlite").write_text("This is not a database." * 100)
-    assert host.check(10 * MINUTE) == [INCOMPLETE]
-
-
 @pytest.mark.slow
-def test_warnings_policies_and_revocations_are_announced_once_even_after_a_restart(host: Host) -> None:
-    removed = host.release("1.1")
+def test_policies_and_revocations_are_announced_once_after_each_start(host: Host) -> None:
     revoked = host.release("1.2")
     assert host.check() == [HEARTBEAT]
-    del host.files[removed]
-    assert host.check() == [WARNING, HEARTBEAT]
-    assert "was removed" in host.last(WARNING)
     host.org.release("1.2", "revoke", artifacts=(subject(revoked, b"1.2"),))
     del host.files[revoked]
     assert host.check() == [NEWS, HEARTBEAT]
@@ -186,7 +196,7 @@ def test_warnings_policies_and_revocations_are_announced_once_even_after_a_resta
     assert host.last(NEWS).endswith("1 log update. The monitor follows policy number 3.")
     assert host.check(120 * MINUTE) == [HEARTBEAT]
     host.restart()
-    assert host.check() == [HEARTBEAT]
+    assert host.check() == [NEWS, HEARTBEAT]
 
 
 @pytest.mark.slow
