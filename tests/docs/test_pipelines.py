@@ -150,7 +150,6 @@ def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
 
 
 @pytest.mark.deep("guides")
-@needs_git
 def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(team: ProcessOrg) -> None:
     guide = Guide("how-to/monitor.md", team.create_organization())
     with running_pypiserver(team.computer("index")) as index:
@@ -172,9 +171,7 @@ def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(te
         agent.finish()
 
         wheel = build_wheel(team.computer("alice"), "1.2.0")
-        shell(team.computer("alice"), "git init -q && git commit -q --allow-empty -m widget")
-        guide.run("alice", "git rev-parse")
-        guide.run("alice", "quorumseal request", add="--yes")
+        team.run("alice", f"request widget@1.2.0 {wheel.name} --yes")
         for name in ("bob", "carol"):
             team.run(name, "approve widget@1.2.0 --yes")
         shutil.copy(wheel, index.packages)
