@@ -81,15 +81,42 @@ def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(pe
         org.force("abort", {"ending": "rejected"}, decoy)
 
     people.link.take = commit_the_other_request_first
-    for name, command in ("carol", f"{VETO} --request {decoy.digest}"), ("bob", WAIT):
-        shown = people.run(name, command, exit_code=3).text
-        assert "Confirmed" not in shown
-        assert "Too late: widget 1.0 was approved first." in shown
-        assert "quorumseal hold widget@1.0 --reason TEXT" in shown
+    shown = people.run("carol", f"{VETO} --request {decoy.digest}", exit_code=3).text
+    assert "Confirmed" not in shown
+    assert "Too late: widget 1.0 was approved first." in shown
+    assert "quorumseal hold widget@1.0 --reason TEXT" in shown
+    assert "An objection did not stop widget@1.0" in people.run("bob", WAIT).text
     for command in "show widget@1.0 --json", "list --json":
         assert people.run("carol", command).json["confirmed"] is False
     org.reject(org.submit_request(version="3.0"), "carol")
     assert "came too late" in people.run("carol", WAIT, exit_code=3).text
+
+
+@pytest.mark.parametrize("is_newest_stop", [True, False])
+def test_a_late_veto_fails_only_its_signers_wait_and_is_named_to_everyone_else(
+    people: CliOrg, is_newest_stop: bool
+) -> None:
+    org = people.org
+    org.release(action="break-glass", witness="carol")
+    org.submit_request()
+    people.run("carol", VETO, exit_code=3)
+    if not is_newest_stop:
+        org.submit_request(version="3.0")
+        people.run("rita", "cancel widget@3.0 --yes")
+
+    own = people.run("carol", WAIT, exit_code=3).text
+    assert "came too late" in own
+    assert "Confirmed" not in own
+
+    shown = people.run("bob", WAIT).text
+    assert shown.startswith("! An objection did not stop widget@1.0")
+    assert "can no longer ignore any other rejection" in shown
+    assert shown.endswith("quorumseal show widget@1.0")
+    assert "quorumseal revoke" not in shown
+    assert people.run("bob", f"{WAIT} --json").json["too_late"] == ["widget@1.0"]
+
+    org.release(action="revoke", witness="carol")
+    assert "too_late" not in people.run("bob", f"{WAIT} --json").json
 
 
 def test_a_veto_is_too_late_even_if_the_log_shows_no_cosignature_for_the_release(people: CliOrg) -> None:
