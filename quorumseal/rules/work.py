@@ -7,7 +7,7 @@ requester's wish for one action on one version, and their newest request supplie
 
 * it is achieved, by that request or by another one, or a quorum revokes the version that it would release;
 * a signed objection ends that request;
-* the requester's key is blocked or revoked, or, for a hold or revocation, the requester is removed; or
+* the requester's key is blocked or revoked, or, except for a regular release, the requester is removed; or
 * its deadline passes.
 
 Work belongs to its requester, so a thief cannot end it by repeating it and canceling the repetition. A CI job
@@ -140,8 +140,9 @@ def _is_still_wanted(attempt: CeremonyState, state: LogState, history: LogHistor
         return False
 
     # Nobody can reject a request that has ended, so removing its requester must end a stop and its pause.
+    # An emergency ends too, because nobody else is asked to repeat it.
     members = {signer.name for signer in state.policy.signers}
-    return request.action.releases or request.requesters <= members
+    return request.action is Action.RELEASE or request.requesters <= members
 
 
 def _is_discredited(attempt: CeremonyState, state: LogState, history: LogHistory) -> bool:

@@ -61,11 +61,10 @@ class Team:
             assert keeps_files, f"Forgotten request: {wish.signer}'s release of {wish.version}."
 
         for wish in self._oracle.repeatable(Action.BREAK_GLASS):
-            people = self._org.laptop_users
-            is_owed = any(
-                self._commands_for(name, wish.version, PendingAction.ESCALATE_AGAIN) for name in people
-            )
-            assert is_owed, f"Forgotten request: the emergency of {wish.version}."
+            if self._oracle.has_rival(wish):
+                continue
+            commands = self._commands_for(wish.signer, wish.version, PendingAction.ESCALATE_AGAIN)
+            assert commands, f"Forgotten request: the emergency of {wish.version}."
 
     def follow_advice(self) -> None:
         """Continue until nobody has anything to do, even after the veto window of any emergency."""
@@ -135,7 +134,7 @@ class Team:
 
         for duty in most_urgent.values():
             self._trace.append(f"{name} ({duty.action}): {duty.command}")
-            self._check_justified(duty)
+            self._check_justified(name, duty)
             self._follow(name, duty)
             self.followed.add(duty.action)
         return bool(most_urgent)
@@ -178,7 +177,9 @@ class Team:
         self.followed.add("screen")
         return duties
 
-    def _check_justified(self, duty: Duty) -> None:
+    def _check_justified(self, name: str, duty: Duty) -> None:
+        if duty.action is PendingAction.ESCALATE_AGAIN:
+            assert name in self._oracle.declarers(duty.version), f"Unwanted work: {duty.command}"
         if needs := _JUSTIFICATIONS.get(duty.action):
             goals = {Goal(duty.version, need) for need in needs}
             assert goals & self._oracle.unfinished(), f"Unwanted work: {duty.command}"

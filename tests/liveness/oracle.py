@@ -94,7 +94,7 @@ class Oracle:
         self._call_off(may_be_from_thief)
 
     def note_removal(self, name: str) -> None:
-        self._forget(lambda wish: wish.signer == name and not wish.action.releases)
+        self._forget(lambda wish: wish.signer == name and wish.action is not Action.RELEASE)
 
     def unfinished(self) -> set[Goal]:
         """Return what is still wanted, apart from what has to wait for the end of a hold."""
@@ -118,6 +118,17 @@ class Oracle:
                 continue
             if wish.signer in org.laptop_users and self._may_repeat(wish):
                 yield wish
+
+    def declarers(self, version: str) -> set[str]:
+        """Return the people who still want an emergency release of a version."""
+        emergencies = (wish for wish in self._open_wishes() if wish.action is Action.BREAK_GLASS)
+        return {wish.signer for wish in emergencies if wish.version == version}
+
+    def has_rival(self, wish: Request) -> bool:
+        """Return whether an open request would release other files as the same version."""
+        requests = (ceremony.request for ceremony in self._org.state.open_ceremonies.values())
+        releases = (request for request in requests if request.action.releases)
+        return any(other.version == wish.version and other.artifacts != wish.artifacts for other in releases)
 
     def is_being_stopped(self, version: str) -> bool:
         return any(wish.version == version and not wish.action.releases for wish in self._open_wishes())

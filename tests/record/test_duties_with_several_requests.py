@@ -39,15 +39,17 @@ def test_only_its_author_repeats_a_revocation_of_shared_files_that_are_already_h
     assert duties(org) == ["revoke carol --all-files"]
 
 
-def test_a_repeated_escalation_names_the_request_with_its_files_if_there_is_a_rival() -> None:
+def test_nobody_is_asked_to_repeat_an_emergency_while_a_request_with_other_files_is_open() -> None:
     org = InMemoryOrg()
-    org.escalate(org.submit_request(), "alice")
+    org.escalate(org.submit_request(), "rita")
     org.change()
-    org.submit_request("dan", artifacts=OTHER_FILES)
-    regular = org.submit_request()
+    assert "escalate-again rita" in duties(org)
 
-    short_digest = regular.digest.removeprefix("sha256:")[:12]
-    assert f"escalate-again alice --request {short_digest}" in duties(org)
+    org.submit_request("dan", artifacts=OTHER_FILES)
+    assert "escalate-again" not in " ".join(duties(org))
+
+    org.submit_request()
+    assert "escalate-again" not in " ".join(duties(org))
 
 
 def test_an_open_revocation_does_not_replace_the_duty_to_bring_a_new_build() -> None:

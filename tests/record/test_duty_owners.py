@@ -19,13 +19,22 @@ def test_a_step_is_owed_only_by_the_signers_that_it_names() -> None:
     assert not step.is_owed_by("rita")
 
 
-def test_everyone_is_asked_to_escalate_again_after_the_declarer_has_left() -> None:
+def test_nobody_is_asked_to_repeat_an_emergency_after_its_declarer_has_left() -> None:
     org = InMemoryOrg()
     org.escalate(org.submit_request(), "dan")
     remove_member(org, "dan")
-    org.submit_request()
+    assert duties(org) == ["repeat rita"]
 
-    assert "escalate-again alice bob carol rita" in duties(org)
+    org.submit_request()
+    assert duties(org) == ["decide alice bob carol"]
+
+
+def test_the_author_of_the_files_is_not_asked_to_repeat_someone_elses_emergency() -> None:
+    org = InMemoryOrg()
+    org.escalate(org.submit_request(), "dan")
+    org.change()
+
+    assert duties(org) == ["repeat rita", "escalate-again dan FILE"]
 
 
 def test_the_lost_objection_of_a_former_member_is_left_to_the_administrators() -> None:

@@ -150,14 +150,19 @@ def test_a_repeat_says_which_details_the_coordinator_withheld(people: CliOrg) ->
 
 @pytest.mark.parametrize("rival_action", ["release", "break-glass"])
 @pytest.mark.parametrize("action", ["release", "break-glass"])
-def test_the_advised_command_repeats_a_request_although_a_rival_is_open(
+def test_an_author_repeats_their_own_files_although_a_rival_is_open(
     people: CliOrg, action: str, rival_action: str
 ) -> None:
     people.org.submit_request("rita", action)
     people.org.change()
     people.org.submit_request("bob", rival_action, artifacts=(subject(ARTIFACT, b"worm"),))
 
-    people.paste("rita", people.run("rita", "list"), "yes")
+    listing = people.run("rita", "list")
+    if action == "release":
+        people.paste("rita", listing, "yes")
+    else:
+        assert "quorumseal break-glass" not in listing.text
+        people.run("rita", "break-glass widget@1.0 --reason Outage.", "yes")
 
     repeated = people.ceremony_states()[-1].request
     assert repeated.action == action
