@@ -2766,7 +2766,9 @@ type ReleaseRecord_Verdict struct {
 	// The number of critical findings.
 	CriticalCount uint32 `protobuf:"varint,5,opt,name=critical_count,json=criticalCount,proto3" json:"critical_count,omitempty"`
 	// The number of warnings.
-	WarningCount  uint32 `protobuf:"varint,6,opt,name=warning_count,json=warningCount,proto3" json:"warning_count,omitempty"`
+	WarningCount uint32 `protobuf:"varint,6,opt,name=warning_count,json=warningCount,proto3" json:"warning_count,omitempty"`
+	// Whether the revocation or hold is that of another version, and covers only some of these files.
+	PartlyStopped bool `protobuf:"varint,7,opt,name=partly_stopped,json=partlyStopped,proto3" json:"partly_stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2841,6 +2843,13 @@ func (x *ReleaseRecord_Verdict) GetWarningCount() uint32 {
 		return x.WarningCount
 	}
 	return 0
+}
+
+func (x *ReleaseRecord_Verdict) GetPartlyStopped() bool {
+	if x != nil {
+		return x.PartlyStopped
+	}
+	return false
 }
 
 // One request about this version, and its progress.
@@ -3936,7 +3945,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"enrollment\x18\x01 \x01(\v2\x1b.quorumseal_api.v1.EnvelopeR\n" +
 	"enrollment\"$\n" +
 	"\x0eEnrollResponse\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xcf\x1a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xf6\x1a\n" +
 	"\rReleaseRecord\x12\x18\n" +
 	"\aproduct\x18\x01 \x01(\tR\aproduct\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12/\n" +
@@ -3954,7 +3963,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"next_steps\x18\f \x03(\v2).quorumseal_api.v1.ReleaseRecord.NextStepR\tnextSteps\x12I\n" +
 	"\n" +
 	"deliveries\x18\r \x03(\v2).quorumseal_api.v1.ReleaseRecord.DeliveryR\n" +
-	"deliveries\x1a\xec\x01\n" +
+	"deliveries\x1a\x93\x02\n" +
 	"\aVerdict\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x1f\n" +
 	"\bvalidity\x18\x02 \x01(\tH\x00R\bvalidity\x88\x01\x01\x12\x1f\n" +
@@ -3962,7 +3971,8 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"breakGlass\x120\n" +
 	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12%\n" +
 	"\x0ecritical_count\x18\x05 \x01(\rR\rcriticalCount\x12#\n" +
-	"\rwarning_count\x18\x06 \x01(\rR\fwarningCountB\v\n" +
+	"\rwarning_count\x18\x06 \x01(\rR\fwarningCount\x12%\n" +
+	"\x0epartly_stopped\x18\a \x01(\bR\rpartlyStoppedB\v\n" +
 	"\t_validity\x1a\xeb\x06\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +

@@ -1384,6 +1384,7 @@ class ReleaseRecord(_message.Message):
         UNTIL_FIELD_NUMBER: _builtins.int
         CRITICAL_COUNT_FIELD_NUMBER: _builtins.int
         WARNING_COUNT_FIELD_NUMBER: _builtins.int
+        PARTLY_STOPPED_FIELD_NUMBER: _builtins.int
         state: _builtins.str
         """One of "waiting", "needs-witness" (the quorum is complete), "approved", "rejected", "expired",
         "cancelled", "held", "revoked", or "lapsed" (a break-glass approval expired, or is insufficient under
@@ -1400,6 +1401,8 @@ class ReleaseRecord(_message.Message):
         """The number of critical findings."""
         warning_count: _builtins.int
         """The number of warnings."""
+        partly_stopped: _builtins.bool
+        """Whether the revocation or hold is that of another version, and covers only some of these files."""
         @_builtins.property
         def until(self) -> _timestamp_pb2.Timestamp:
             """When the current state ends, such as at a request's deadline or at the end of a hold."""
@@ -1413,10 +1416,11 @@ class ReleaseRecord(_message.Message):
             until: _timestamp_pb2.Timestamp | None = ...,
             critical_count: _builtins.int = ...,
             warning_count: _builtins.int = ...,
+            partly_stopped: _builtins.bool = ...,
         ) -> None: ...
         _HasFieldArgType: _TypeAlias = _typing.Literal["_validity", b"_validity", "until", b"until", "validity", b"validity"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["_validity", b"_validity", "break_glass", b"break_glass", "critical_count", b"critical_count", "state", b"state", "until", b"until", "validity", b"validity", "warning_count", b"warning_count"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_validity", b"_validity", "break_glass", b"break_glass", "critical_count", b"critical_count", "partly_stopped", b"partly_stopped", "state", b"state", "until", b"until", "validity", b"validity", "warning_count", b"warning_count"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         _WhichOneofReturnType__validity: _TypeAlias = _typing.Literal["validity"]  # noqa: Y015
         _WhichOneofArgType__validity: _TypeAlias = _typing.Literal["_validity", b"_validity"]  # noqa: Y015

@@ -297,3 +297,23 @@ def test_a_released_file_gets_no_warning_because_a_vetoed_version_also_had_it(pe
     org.submit_request(version="3.0", artifacts=(subject(),))
     people.build(GOOD)
     assert "vetoed" not in people.run("alice", f"review widget@3.0 {ARTIFACT}", exit_code=None).text
+
+
+@pytest.mark.parametrize(("action", "state"), [("revoke", "revoked"), ("hold", "on hold")])
+def test_screens_say_that_a_stop_of_a_shared_file_covers_only_part_of_another_version(
+    people: CliOrg, action: str, state: str
+) -> None:
+    org = people.org
+    license_file = subject("LICENSE", b"license")
+    org.release(witness="carol", artifacts=(license_file, subject()))
+    org.release("0.9", witness="carol", artifacts=(license_file,))
+    org.release("0.9", action, witness="carol", artifacts=(license_file,))
+
+    for command, exit_code in ("show", 0), ("fetch", 4), ("wait", 4), ("review", 0):
+        shown = people.run("alice", f"{command} widget@1.0", exit_code=exit_code).text
+        assert f"widget 1.0 is only partly {state}" in shown
+        assert f"quorumseal {action} widget@1.0 --reason TEXT" in shown
+
+    for name in "alice", "carol":
+        people.run(name, f"{action} widget@1.0 --reason Bad. --yes")
+    assert f"widget 1.0 is {state}" in people.run("alice", "show widget@1.0").text
