@@ -69,8 +69,8 @@ def run(options: Options) -> int:
         if any(row.status is Status.UNAPPROVED for row in report.rows):
             accept = f"quorumseal monitor{home_option(options.typed)} --accept"
             screen.line()
+            screen.command("To acknowledge an incident:", f"{accept} --label bad")
             screen.command("If these items are legitimate:", f"{accept} --label kept")
-            screen.command("To acknowledge them as an incident:", f"{accept} --label bad")
 
     if report.having(Severity.CRITICAL):
         return ExitCode.REFUSED

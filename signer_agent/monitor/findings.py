@@ -103,6 +103,7 @@ class Judge:
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
 
         self._versions = {release.version for release in releases}
+        self._version_tags = {_as_tag(version) for version in self._versions}
         self._by_hash = defaultdict[str, list[Release]](list)
         for release in releases:
             for sha256 in release.artifacts:
@@ -171,7 +172,17 @@ class Judge:
             return item.version == release.version
         if self.location.kind == "pypi":
             return item.file_name in release.artifacts[item.sha256]
+
+        # If 1.0-2 is a release of its own, its tag must not pass as a variant of 1.0.
+        tag = _as_tag(item.version)
+        if tag in self._version_tags:
+            return tag == _as_tag(release.version)
         return tag_fits(item.version, release.version, allow_variant=True)
+
+
+def _as_tag(version: str) -> str:
+    """Spell a version as an image tag, which cannot contain ``+``, without the optional ``v``."""
+    return version.removeprefix("v").replace("+", "_")
 
 
 def _version_of(item: Item) -> str:
