@@ -10,6 +10,7 @@ from auditor.log_verification.replay import signed_by
 from quorumseal.audit.formatting import signers_of
 from quorumseal.audit.rows import AuditRow
 from quorumseal.frozen import Frozen
+from quorumseal.policy.root_roles import protected_roles
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.statements.policy_settings import EVERYONE, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
@@ -29,6 +30,8 @@ class RoleAssignment(Frozen):
     is_machine: bool
     roles: tuple[str, ...]
     is_administrator: bool
+    protected_roles: tuple[str, ...]
+    """The roles for which this administrator signs policy changes."""
 
 
 def list_people(audit: AuditContext) -> Iterator[AuditRow]:
@@ -81,8 +84,15 @@ def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
     administrators = {signer.name for signer in logged.root.signers}
     signers = {signer.name: (signer.machine, tuple(sorted(signer.roles))) for signer in logged.policy.signers}
     everybody = dict.fromkeys(administrators, (False, ())) | signers
+    seats = protected_roles(logged.root)
     return {
-        RoleAssignment(name=name, is_machine=is_machine, roles=roles, is_administrator=name in administrators)
+        RoleAssignment(
+            name=name,
+            is_machine=is_machine,
+            roles=roles,
+            is_administrator=name in administrators,
+            protected_roles=tuple(role for role in seats if name in seats[role]),
+        )
         for name, (is_machine, roles) in everybody.items()
     }
 
@@ -95,7 +105,9 @@ def _describe(
     holders: Set[str],
 ) -> AuditRow:
     roles = [role for role in assignment.roles if role != EVERYONE]
-    if assignment.is_administrator:
+    if assignment.protected_roles:
+        roles.append(f"policy administrator (for {', '.join(assignment.protected_roles)})")
+    elif assignment.is_administrator:
         roles.append("policy administrator")
 
     who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
@@ -119,6 +131,7 @@ def _describe(
             "machine": assignment.is_machine,
             "roles": assignment.roles,
             "administrator": assignment.is_administrator,
+            "protected_roles": assignment.protected_roles,
             "until": end,
             "last_signed_at": last,
         },

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from quorumseal.frozen import Frozen
 from quorumseal.messages.formatting import all_of, key_text, rule_text
 from quorumseal.messages.policy_summary import Line, describe_settings
+from quorumseal.policy.root_roles import protected_roles
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.stops import witness_owner
 from quorumseal.statements.policy_settings import EVERYONE
@@ -37,6 +38,8 @@ class OrganizationView:
             "administrator": {signer.name for signer in self._state.root.signers},
             "witness": {witness_owner(witness.name) for witness in policy.log.witnesses},
         }
+        for role, names in protected_roles(self._state.root).items():
+            names_by_duty[f"signs policy changes for {role}"] = set(names)
 
         for signer in policy.signers:
             yield Member(

@@ -37,6 +37,7 @@ from quorumseal.policy.policy_config import necessary_administrators
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_checks import check_first_policy
 from quorumseal.policy.report_types import notice
+from quorumseal.policy.root_roles import protected_roles
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import MemoryStore
@@ -250,6 +251,7 @@ class JoinConfirmation:
             if names:
                 warnings = notice_texts([notice("no_spare_administrator", names=names)])
                 draw_marked(screen, Severity.WARNING, warnings)
+                _offer_to_drop_roles(screen, root, names)
                 confirm_no_spare(yes=self._yes)
 
         replace_file(self._confirmed_file, f"{root.digest} {policy.digest}".encode())
@@ -396,3 +398,13 @@ def _matches_any(code: str, policies: Iterable[Policy]) -> bool:
 def _mismatch(subject: str, next_step: str) -> UserFacingError:
     reason = f"The verification code of the coordinator's {subject} does not match the code that you provided"
     return UserFacingError("join.code", reason, next_step)
+
+
+def _offer_to_drop_roles(screen: Screen, root: Root, necessary: set[str]) -> None:
+    """Say how to continue without protecting a role whose other administrators have missed the setup."""
+    for role, names in protected_roles(root).items():
+        if names & necessary:
+            screen.add(
+                f"If you would rather leave {role} unprotected, ask the operator to delete its line under "
+                "[root.roles] in the coordinator's policy.toml, and to restart the coordinator."
+            )

@@ -29,7 +29,8 @@ Invite a new signer, wait until they have joined, and propose to add them. The
 other administrators then sign the change with "quorumseal policy sign".
 
 A person also becomes a witness if all people are witnesses, and becomes an
-administrator if every current administrator is needed to change the policy.
+administrator if the administrators, or one of the person's protected roles,
+have no one to spare.
 
 You can interrupt this command and run it again. With --yes, or without a
 terminal, it does not wait, and exits with code 5 until the signer has joined."""

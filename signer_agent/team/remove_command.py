@@ -26,8 +26,9 @@ Propose to remove a signer. The other administrators then sign the change with
 add --revoke-key.
 
 A successor takes the signer's place as an administrator, and gets each of the
-signer's roles that would otherwise have too few members. The command asks for
-a successor and their CI account if they are needed."""
+signer's roles that would otherwise have too few members. They also sign policy
+changes for those of the signer's protected roles that they then have. The
+command asks for a successor and their CI account if they are needed."""
 
 
 class Options(arguments.AccountOptions, RevocationOptions):

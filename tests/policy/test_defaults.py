@@ -6,6 +6,7 @@ import pytest
 from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action, Policy, Root
+from quorumseal.kernel.quorum import count_seats
 from quorumseal.messages.formatting import quorum_text
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
@@ -54,7 +55,7 @@ def test_default_quorums_can_be_met_for_each_team_whoever_the_requester_is(
     first, policy = founded(suggested(roles))
     assert [quorum_text(rule.quorum) for rule in policy.rules] == [release, revoke, break_glass, ANY_TWO]
     assert policy.rules[0].requester_counts == requester_counts
-    assert first.quorum[0].threshold == root
+    assert count_seats(first.quorum) == root
     assert policy.log.threshold == 1
     assert policy.rules[1].veto == frozenset()
     assert not any("too few" in text.lower() for text in notice_texts(find_warnings(first, policy, at=START)))
@@ -105,7 +106,7 @@ def test_a_sound_policy_has_no_warnings() -> None:
     assert find_warnings(root, policy, at=START) == []
 
 
-ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
+ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2\n[root.roles]'
 
 
 @pytest.mark.parametrize(
@@ -203,7 +204,11 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         ("Emergencies", emergencies),
         ("Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'),
         ("Witnesses", witnesses),
-        ("Administrators", "Every part of this policy can be changed by any 2 of alice, bob, and carol."),
+        (
+            "Administrators",
+            "Every part of this policy can be changed by any 2 of alice, bob, and carol, "
+            "even without security.",
+        ),
     ]
 
 

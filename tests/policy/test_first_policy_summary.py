@@ -113,7 +113,8 @@ def test_a_default_policy_takes_five_rows() -> None:
         "Break-glass": "An emergency release needs any 2 people. It is valid for 3 days, and anyone on the "
         "team can veto it.",
         "Withdrawal": "Withdrawing a bad release needs any 2 people.",
-        "Changes": "This policy can be changed by any 2 of alice, bob, and carol.",
+        "Changes": "This policy can be changed by any 2 of alice, bob, and carol, "
+        "even without engineering, release, or security.",
     }
 
 
