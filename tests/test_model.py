@@ -22,11 +22,11 @@ pytestmark = [
 Search: TypeAlias = Callable[[str], str | None]
 
 MODEL: Final = Path(__file__).resolve().parents[1] / "docs/adr/0060-model.pml"
-RULES: Final = "CONFIRM", "GATES", "EVERY", "HOLDERS", "VERSION", "RECHECK", "NAMES", "SEAL"
+RULES: Final = "CONFIRM", "GATES", "EVERY", "MARGIN", "WAIT", "HOLDERS", "VERSION", "RECHECK", "NAMES", "SEAL"
 DEFAULTS: Final = {
     **dict.fromkeys(RULES, "1"),
     **dict.fromkeys(("STOP", "ACTOR", "TWIN", "RECOVER", "CHANGE", "ROOT", "EARLY", "AT_ONCE"), "0"),
-    **dict.fromkeys(("ABORT", "ASLEEP", "GOAL"), "0"),
+    **dict.fromkeys(("ABORT", "ASLEEP", "THIEF", "GOAL"), "0"),
 }
 VETO = "STOP=2"
 REVOCATION = "STOP=5"
@@ -57,6 +57,10 @@ TWO_OF_THREE: Final = witnesses(2, old=CAROL | SERVER | SECOND_SERVER, new=CAROL
 SERVER_REPLACED: Final = witnesses(1, old=SERVER, new=SECOND_SERVER)
 SERVER_ADDED: Final = witnesses(1, old=SERVER, new=SERVER | SECOND_SERVER)
 ONE_OF_THREE_REPLACED: Final = witnesses(2, old=BOB | CAROL | SERVER, new=BOB | CAROL | SECOND_SERVER)
+# These add no reader, which keeps their searches small.
+SECOND_LAPTOP_ADDED: Final = witnesses(1, old=CAROL, new=BOB | CAROL)
+THIRD_LAPTOP_ADDED: Final = witnesses(2, old=ALICE | CAROL, new=PEOPLE)
+STOLEN_KEY: Final = f"THIEF={ALICE}"
 
 KNOWN_CHANGE: Final = f"CHANGE=1 {WHILE_OPEN}"
 ANY_CHANGE: Final = f"CHANGE=2 {WHILE_OPEN}"
@@ -125,7 +129,9 @@ def search(tmp_path: Path) -> Search:
         "one server: former approvers and a user": f"{ONE_SERVER} {POLICY} {USER} EARLY=1",
         "a replaced server: a stolen root and a signing host": f"{SERVER_REPLACED} {POLICY} ROOT=1 {HOST}",
         "a replaced server: a veto and a publisher": f"{SERVER_REPLACED} {VETO} {ANY_CHANGE}",
-        "an added server: a veto and a user": f"{SERVER_ADDED} {VETO} {USER} {KNOWN_CHANGE}",
+        "an added server: a veto and a user": f"{SERVER_ADDED} {VETO} {USER} {ANY_CHANGE}",
+        "an added laptop: a revocation": f"{SECOND_LAPTOP_ADDED} {REVOCATION} {USER} {ANY_CHANGE}",
+        "a stolen witness key: a revocation": f"{TWO_LAPTOPS} {STOLEN_KEY} {REVOCATION} {USER}",
         "one of three replaced: a veto and a user": f"{ONE_OF_THREE_REPLACED} {VETO} {USER} {KNOWN_CHANGE}",
     }
 )
@@ -142,7 +148,16 @@ def test_a_stop_can_be_confirmed_and_nobody_acts_against_it_afterward(search: Se
         pytest.param("GATES", f"{ONE_SERVER} {REVOCATION}", id="the publisher's cosignature"),
         pytest.param("GATES", f"{ONE_SERVER} {POLICY} ROOT=1 {HOST}", id="the signing host's receipt"),
         pytest.param(
-            "EVERY", f"{ONE_OF_THREE_REPLACED} {VETO} {USER} {KNOWN_CHANGE}", id="every new witness"
+            "EVERY",
+            f"{ONE_OF_THREE_REPLACED} {VETO} {USER} {KNOWN_CHANGE} MARGIN=0 WAIT=0",
+            id="every new witness, without the two rules that overlap with it",
+        ),
+        pytest.param("MARGIN", f"{TWO_LAPTOPS} {STOLEN_KEY} {VETO} {USER}", id="allowing for a stolen key"),
+        pytest.param("WAIT", f"{SECOND_LAPTOP_ADDED} {REVOCATION} {USER} {ANY_CHANGE}", id="waiting"),
+        pytest.param(
+            "WAIT",
+            f"{THIRD_LAPTOP_ADDED} {STOLEN_KEY} {REVOCATION} {USER} {ANY_CHANGE}",
+            id="waiting, with a stolen key",
         ),
         pytest.param("HOLDERS", f"{ONE_SERVER} {REVOCATION} {HOLDER}", id="every holder"),
         pytest.param("RECHECK", f"{ONE_SERVER} {VETO}", id="a veto after the commit"),
@@ -170,7 +185,8 @@ def test_every_attack_succeeds_without_the_rules(search: Search, macros: str) ->
         "an unconfirmed policy": f"{ONE_SERVER} {POLICY} AT_ONCE=1",
         "former witnesses and an old trust file": f"{LAPTOPS} {POLICY} {USER}",
         "a former root and an old trust file": f"{ONE_SERVER} {POLICY} {USER} ROOT=1",
-        "an unconfirmed change of witnesses": f"{SERVER_ADDED} {VETO} {USER} {ANY_CHANGE}",
+        "a stolen witness key at a threshold of one": f"{LAPTOPS} {STOLEN_KEY} {VETO} {USER}",
+        "two stolen witness keys": f"{TWO_LAPTOPS} THIEF={ALICE | BOB} {VETO} {USER}",
         "too few witnesses remain": f"{SERVER_REPLACED} {VETO} {USER} {KNOWN_CHANGE}",
     }
 )
@@ -181,7 +197,7 @@ def test_the_documented_limits_of_the_guarantee_are_real(search: Search, macros:
 @for_each(
     {
         "a release, without two laptops": f"{LAPTOPS} {FIND_RELEASE} ASLEEP={ALICE | CAROL}",
-        "a veto, without one witness": f"{TWO_OF_THREE} {VETO} {FIND_CONFIRMATION} ASLEEP={SERVER}",
+        "a release, without one of three": f"{TWO_OF_THREE} {FIND_RELEASE} ASLEEP={SERVER}",
         "replacing a dead server": f"{SERVER_REPLACED} {POLICY} {HOST} {FIND_CONFIRMATION} ASLEEP={SERVER}",
     }
 )
@@ -189,5 +205,6 @@ def test_work_completes_while_some_witnesses_are_offline(search: Search, macros:
     assert search(macros)
 
 
-def test_a_veto_is_never_confirmed_while_a_sufficient_witness_is_offline(search: Search) -> None:
-    assert search(f"{LAPTOPS} {VETO} {FIND_CONFIRMATION} ASLEEP={BOB}") is None
+@for_each({"one of three": LAPTOPS, "two of three": TWO_LAPTOPS})
+def test_a_veto_is_never_confirmed_while_a_witness_is_offline(search: Search, macros: str) -> None:
+    assert search(f"{macros} {VETO} {FIND_CONFIRMATION} ASLEEP={BOB}") is None

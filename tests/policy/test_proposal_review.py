@@ -29,7 +29,7 @@ from quorumseal.policy.proposal_review import (
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import discarded_of
 from tests.harness.documents import DAY, names, revoked_keys
-from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key
 from tests.policy.harness import (
     FILE,
@@ -261,3 +261,30 @@ def test_a_new_log_key_loses_only_a_bundle_that_could_still_be_witnessed(days: i
 
     warnings = review_change(proposal, context_of(org), at=org.now + timedelta(days=days)).warnings
     assert any(warning.kind == "bundles_lost" for warning in warnings) == is_warned
+
+
+@pytest.mark.parametrize(
+    ("witnesses", "cosigned", "is_warned"),
+    [
+        ("dan", "alice bob", True),
+        ("alice dan", "", False),
+        ("bob", "alice", True),
+        ("bob", "alice bob", False),
+    ],
+)
+def test_the_review_warns_if_no_established_witness_remains(
+    witnesses: str, cosigned: str, is_warned: bool
+) -> None:
+    org = org_from_file()
+
+    def propose(members: str) -> Proposal:
+        log = replace(org.state.policy.log, witnesses=witnessed_log(members).witnesses)
+        draft = draft_log_change(org.state, org.store, origin=log.origin, log_key=key("log/2"), at=org.now)
+        return with_policy(draft, log=log)
+
+    for members in "alice", "alice bob":
+        org.change(log=propose(members).policy.log)
+    org.cosign_checkpoint(cosigned)
+
+    warnings = notice_texts(review(org, propose(witnesses)).warnings)
+    assert any("keeps no earlier witness" in warning for warning in warnings) == is_warned

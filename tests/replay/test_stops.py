@@ -67,7 +67,7 @@ def force_cosignature(org: InMemoryOrg, note: bytes) -> None:
 @pytest.mark.parametrize(
     "shown", [" ".join(subset) for size in range(4) for subset in combinations(WITNESSES.split(), size)]
 )
-def test_a_veto_is_confirmed_exactly_if_the_other_witnesses_cannot_make_a_bundle(
+def test_a_veto_is_confirmed_exactly_if_the_other_witnesses_and_a_tolerated_thief_cannot_make_a_bundle(
     threshold: int, shown: str
 ) -> None:
     org = InMemoryOrg(log=witnessed_log(threshold=threshold))
@@ -77,9 +77,11 @@ def test_a_veto_is_confirmed_exactly_if_the_other_witnesses_cannot_make_a_bundle
     org.cosign_checkpoint(shown)
     side.approve(request)
     side.cosign_checkpoint(" ".join(names(WITNESSES) - names(shown)))
+    if shown and threshold > 1:
+        side.cosign_checkpoint(shown.split(maxsplit=1)[0])  # A thief cosigns both branches.
     error = code_of(lambda: verify_whole_release(side.bundle(request), side.trust, status=None, at=side.now))
     assert org.state.is_confirmed(newest(org)) == (error is not None)
-    assert (error is None) == (len(shown.split()) <= 3 - threshold)
+    assert (error is None) == (len(shown.split()) < {1: 3, 2: 3, 3: 2}[threshold])
 
 
 def test_the_first_policy_releases_and_key_blocks_are_not_stops(org: InMemoryOrg) -> None:
@@ -223,18 +225,18 @@ def test_a_blocked_key_lacks_even_the_stops_that_it_has_cosigned(org: InMemoryOr
 
 
 def test_a_policy_that_keeps_the_witnesses_needs_only_enough_of_them() -> None:
-    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    org = InMemoryOrg(log=witnessed_log(threshold=3))
     org.change()
     assert missing(org) == ["2 of alice bob carol"]
     org.cosign_checkpoint("alice bob")
     assert missing(org) == []
 
 
-@pytest.mark.parametrize(("witnesses", "threshold"), [(WITNESSES, 3), ("alice bob carol dan", 2)])
+@pytest.mark.parametrize(("witnesses", "threshold"), [(WITNESSES, 3), ("alice bob carol dan", 3)])
 def test_a_policy_that_changes_the_witnesses_or_the_threshold_needs_every_witness(
     witnesses: str, threshold: int
 ) -> None:
-    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    org = InMemoryOrg(log=witnessed_log(threshold=2 if witnesses == WITNESSES else threshold))
     org.change(log=witnessed_log(witnesses, threshold))
     org.cosign_checkpoint(witnesses.removeprefix("alice"))
     assert missing(org) == ["1 of alice"]
@@ -249,7 +251,7 @@ def test_a_policy_that_changes_the_witnesses_or_the_threshold_needs_every_witnes
 
 
 def test_replacing_a_witness_is_not_confirmed_on_a_branch_that_lacks_a_confirmed_veto() -> None:
-    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    org = InMemoryOrg(log=witnessed_log(threshold=3))
     request = org.submit_request()
     side = branch_of(org)
     org.reject(request, "dan")
@@ -257,10 +259,64 @@ def test_replacing_a_witness_is_not_confirmed_on_a_branch_that_lacks_a_confirmed
     org.cosign_checkpoint("alice bob")
     assert missing(org, veto) == []
     for branch in org, side:
-        branch.change(log=witnessed_log("bob carol rita", threshold=2))
+        branch.change(log=witnessed_log("bob carol rita", threshold=3))
     side.cosign_checkpoint("carol rita")  # Bob has cosigned the veto, so he refuses this branch.
     assert missing(side) == ["1 of bob"]
     assert missing(org, veto) == ["1 of carol rita", "3 of bob carol rita"]
+
+
+def awaited_by(org: InMemoryOrg, name: str) -> str:
+    return " ".join(sorted(org.state.witnesses_awaited_by(f"acme/{name}"))).replace("acme/", "")
+
+
+@pytest.mark.parametrize(
+    ("witnesses", "threshold", "cosigned", "awaited"),
+    [
+        ("alice bob dan", 1, "", "alice bob"),
+        ("alice bob dan", 1, "bob", ""),
+        ("alice bob carol dan", 2, "bob", "alice carol"),
+        ("alice bob carol dan", 2, "bob carol", ""),
+        ("alice dan rita", 2, "", "alice"),
+        ("alice dan rita", 2, "alice", ""),
+        ("alice/new bob dan", 1, "", "bob"),
+        ("dan rita", 2, "", ""),
+        ("dan rita", 2, "rita", ""),
+    ],
+)
+def test_a_new_witness_waits_for_a_threshold_of_the_established_ones_or_for_all(
+    org: InMemoryOrg, witnesses: str, threshold: int, cosigned: str, awaited: str
+) -> None:
+    org.change(log=witnessed_log(witnesses, threshold))
+    org.cosign_checkpoint(cosigned)
+    assert awaited_by(org, "dan") == awaited
+    assert awaited_by(org, "bob") == ""
+
+
+@pytest.mark.parametrize("cosigned", ["", "carol"])
+def test_a_new_witness_waits_for_a_blocked_one_until_it_is_removed(org: InMemoryOrg, cosigned: str) -> None:
+    org.change(log=witnessed_log("carol dan"))
+    org.cosign_checkpoint(cosigned)
+    org.block("carol", "alice bob")
+    assert awaited_by(org, "dan") == "carol"
+    org.change(log=witnessed_log("dan"))
+    assert awaited_by(org, "dan") == ""
+
+
+def test_a_new_witness_still_waits_in_a_new_log(org: InMemoryOrg) -> None:
+    org.change(log=witnessed_log("alice dan"))
+    org.change(log=witnessed_log("alice dan", origin="log.acme.example/2"))
+    assert awaited_by(org, "dan") == "alice"
+    org.cosign_checkpoint("alice")
+    assert awaited_by(org, "dan") == ""
+
+
+def test_a_new_publisher_waits_only_once_it_becomes_a_witness() -> None:
+    org = InMemoryOrg()
+    org.change(**with_targets(PYPI), log=witnessed_log("alice"))
+    assert not org.state.witnesses_awaited_by("pub")
+    org.cosign_checkpoint("alice pub")
+    org.change(log=witnessed_log("alice pub"))
+    assert awaited_by(org, "pub") == "alice"
 
 
 def test_a_witness_with_a_new_key_lacks_the_earlier_stops() -> None:

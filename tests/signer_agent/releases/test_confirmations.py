@@ -63,7 +63,7 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
     assert "Not confirmed yet" in people.run("carol", repeat).text
 
 
-@pytest.mark.policy(log=witnessed_log(threshold=2))
+@pytest.mark.policy(log=witnessed_log(threshold=3))
 def test_the_screen_says_if_some_of_those_who_are_missing_would_do(people: CliOrg) -> None:
     people.org.submit_request()
     assert "Any 2 of these 3 would be enough." in people.run("dan", VETO).text

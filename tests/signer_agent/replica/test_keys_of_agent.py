@@ -58,6 +58,7 @@ def test_a_witness_cosigns_classically_until_the_policy_lists_its_second_key(
     home.write_settings(replace(home.read_settings(), agent_key=agent_key))
     agent_factory.synced("alice")
     org.change(log=witnessed_log("alice/hybrid bob carol"))
+    org.cosign_checkpoint("bob")  # A witness whose key has changed waits like a new one.
     agent_factory.synced("alice")
     assert [note.count(b" acme/alice ") for note in agent_factory.link.cosigned] == [1, 3]
 
