@@ -44,7 +44,7 @@ file, and save that status file next to the trust file. Afterward, former
 signers cannot deceive you with their old keys, and a mirror cannot hide the
 revocations in the saved status file.
 
-  quorumseal trust update --trust trust.json --status status.json"""
+  quorumseal trust update --trust ~/keys/acme/trust.json --status status.json"""
 
 MAX_KEPT_BYTES: Final = 1 << 20
 """The room for omitted revocations. Without a limit, forged ones could make the trust file unreadable."""

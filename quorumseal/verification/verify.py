@@ -19,6 +19,7 @@ from quorumseal.verification.bundle_discovery import find_platform_signing_state
 from quorumseal.verification.hashed_files import directory_of, verify_hashed_files
 from quorumseal.verification.result import VerificationResult, Verified, VerifyOptions
 from quorumseal.verification.trust_context import TrustContext, add_adjacent_status, load_trust_context
+from quorumseal.verification.trust_location import note_trust_location
 
 AnyPath: TypeAlias = str | os.PathLike[str]
 
@@ -92,11 +93,12 @@ def verify_paths(
         if options.platform_signed:
             from quorumseal.verification.platform_signed import verify_platform_signed_files
 
-            return verify_platform_signed_files(paths, excluded, context, options, progress)
+            verified = verify_platform_signed_files(paths, excluded, context, options, progress)
+            return note_trust_location(verified, trust, bundle=verified.bundle, paths=paths)
 
         try:
             files = hash_files(find_files(paths, excluded=excluded), progress)
-            return verify_hashed_files(files, directory, context, options)
+            verified = verify_hashed_files(files, directory, context, options)
         except UserFacingError as error:
             may_be_platform_signed = error.code in ("artifact.other", "bundle.missing")
             if may_be_platform_signed and any(map(find_platform_signing_statements, (paths[0], directory))):
@@ -107,12 +109,16 @@ def verify_paths(
                 )
             raise
 
+    local_bundle = None if options.fetch else verified.bundle
+    return note_trust_location(verified, trust, bundle=local_bundle, paths=paths)
+
 
 def verify_image(address: str, trust: str, options: VerifyOptions) -> VerificationResult:
     """Verify a container image in its registry. No local directory is searched for a status file."""
     with _prefix_errors(shell_quote(address)):
         context = load_trust_context(trust, options.status, offline=options.offline)
-        return judge_image(address, context, options)
+        verified = judge_image(address, context, options)
+    return note_trust_location(verified, trust, bundle=options.bundle)
 
 
 def judge_image(address: str, context: TrustContext, options: VerifyOptions) -> VerificationResult:

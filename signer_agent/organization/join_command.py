@@ -30,6 +30,7 @@ from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import PolicySettings, threshold_keys_of
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.verification.trust_context import suggested_trust_path
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import (
@@ -349,8 +350,9 @@ def _draw_first_steps(agent: Agent, screen: Screen, settings: PolicySettings, pr
         "Give your users a trust file through a channel that is separate from your downloads. To create it:",
         agent.home.command("policy show --trust trust.json"),
     )
-    verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
-    screen.command("They can then verify a release:", verify)
+    trust_path = suggested_trust_path(agent.require_trust().organization)
+    verify = f"quorumseal verify FILE --trust {trust_path} --product {product} --version 1.0"
+    screen.command("They keep it outside their download directory, and verify a release with:", verify)
 
     if job := settings.job_of(product):
         label = f"To request your first release, commit {job.workflow}, and then run:"

@@ -44,7 +44,7 @@ def demanding(trust: TrustFile) -> bytes:
     return write_file(replace(trust, status_required=True, max_witnessed_age=4 * HOUR))
 
 
-OTHER_TRUST = demanding(read_trust((ROOT / "docs" / "examples" / "trust.json").read_bytes()))
+OTHER_TRUST = demanding(read_trust((ROOT / "docs" / "examples" / "keys/trust.json").read_bytes()))
 
 
 class Published(NamedTuple):

@@ -39,7 +39,7 @@ def start(
         ("trust updte", 2, 'Did you mean "quorumseal trust update"?'),
         ("\x1b[2J", 2, r"Unknown command: $'\x1b[2J'"),
         ("verify --help", 0, "7 cannot be determined now"),
-        ("verify x", 2, "add --trust"),
+        ("verify x", 2, "--trust ~/keys/acme/trust.json"),
         ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
         ("release-key create --product a", 2, "No trust file was specified"),
         ("release-key create --product a --product b", 2, "signs only one product"),

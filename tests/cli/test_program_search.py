@@ -13,7 +13,7 @@ from tests.oci.fake_registry import small_registry
 
 pytestmark = pytest.mark.slow
 
-TRUST_FILE = Path(__file__).parents[2] / "docs/examples/trust.json"
+TRUST_FILE = Path(__file__).parents[2] / "docs/examples/keys/trust.json"
 
 
 def _write_helper(directory: Path, script: str) -> None:

@@ -24,6 +24,7 @@ output of every command, for example to paste it into the page, run pytest with 
 import fcntl
 import os
 import re
+import shutil
 import struct
 import subprocess
 import sys
@@ -135,6 +136,7 @@ class RunningExample:
         assert self.process.returncode is not None, f"The command did not finish:\n{transcript}"
         assert exit_code in (None, self.process.returncode), f"{self.process.returncode}: {transcript}"
         assert "Traceback" not in transcript, transcript
+        assert "The trust file is stored with" not in transcript, transcript
         check_output(self._example.output, self.printed)
         return self.printed
 
@@ -179,6 +181,8 @@ class Guide:
         output = example.output
         for value in sorted(self.values, key=len, reverse=True):
             command, output = (text.replace(value, self.values[value]) for text in (command, output))
+        if "--trust ~/keys/acme/trust.json" in command:
+            self._install_trust_file(computer)
         return RunningExample(self._team, computer, Example(command, output))
 
     def run(self, computer: str, beginning: str, *, add: str = "", exit_code: int = 0) -> str:
@@ -204,6 +208,13 @@ class Guide:
             self._take(beginning)
         left = [example.command for example in self._unused if example.command.startswith("quorumseal ")]
         assert not left, f"The test did not run these commands of the page: {left}"
+
+    def _install_trust_file(self, computer: str) -> None:
+        """Copy the trust file that a test gave to a computer to the place where users keep it."""
+        home = self._team.computer(computer)
+        for file in home.glob("trust*.json"):
+            (home / "keys/acme").mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, home / "keys/acme")
 
     def _take(self, beginning: str) -> Example:
         matching = [example for example in self._unused if example.command.startswith(beginning)]

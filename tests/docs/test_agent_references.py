@@ -54,7 +54,8 @@ def test_every_field_of_a_trust_file_is_documented() -> None:
     documented = {name.removesuffix("_seconds") for name in first_column(text)}
     assert documented == {"_type", "organisation", *TrustFile.__struct_fields__} - {"organization"}
     assert (
-        json.loads(first_block(text))["root"] == read_trust((DOCS / "examples/trust.json").read_bytes()).root
+        json.loads(first_block(text))["root"]
+        == read_trust((DOCS / "examples/keys/trust.json").read_bytes()).root
     )
 
 

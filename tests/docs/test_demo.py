@@ -26,5 +26,5 @@ def test_at_a_terminal_the_demo_prints_what_the_tutorial_and_the_readme_show(tea
         "audit-report.html",
         "review.html",
         "status.json",
-        "trust.json",
+        "keys",
     }

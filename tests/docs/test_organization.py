@@ -45,8 +45,8 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     guide.run("carol", "quorumseal approve")
     for command in "quorumseal fetch", "mkdir", "cp":
         guide.run("alice", command)
-    home = team.computer("alice") / ".quorumseal"
-    guide.run("alice/download", "quorumseal policy show", add=f"--home {home}")
+    team.environment["HOME"] = str(team.computer("alice"))
+    guide.run("alice/download", "quorumseal policy show")
     guide.run("alice/download", "quorumseal verify")
     guide.run("alice/download", "echo x")
     guide.run("alice/download", "quorumseal verify", exit_code=3)

@@ -142,6 +142,7 @@ def test_the_sbom_of_an_image_is_reviewed_and_attested_with_cosign(
     for settings in ("signing-config", "trusted-root"):
         shell(team, "consumer", f"cosign {settings} create --out {settings}.json")
 
+    shell(team, "consumer", "mkdir -p ~/keys/acme && cp trust.json ~/keys/acme")
     recipe = Guide("how-to/platform-signing.md#Attest an SBOM with cosign", team)
     attest = recipe.block("sh").replace("hashivault://cosign", "cosign.key")
     shell(team, "consumer", attest)

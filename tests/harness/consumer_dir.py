@@ -36,6 +36,7 @@ class ConsumerDir:
         self.bundle = self.acme.release()
         self.put(BUNDLE, self.bundle)
         self.put(ARTIFACT, GOOD)
+        self.trust_path = "trust.json"
         self.trust()
 
     def put(self, name: str, data: bytes) -> Path:
@@ -45,14 +46,21 @@ class ConsumerDir:
         return path
 
     def trust(self, **changes: Any) -> None:
-        """Write the organization's trust file to ``trust.json``, with ``changes`` overriding its fields."""
-        self.put("trust.json", write_file(replace(self.acme.trust, **changes)))
+        """Write the organization's trust file to ``trust_path``, with ``changes`` overriding its fields."""
+        self.put(self.trust_path, write_file(replace(self.acme.trust, **changes)))
+
+    def keep_trust_apart(self) -> None:
+        """Move the trust file away from the downloads, so that ``verify`` does not warn about it."""
+        beside = self.directory / self.trust_path
+        self.trust_path = "keys/trust.json"
+        self.put(self.trust_path, beside.read_bytes())
+        beside.unlink()
 
     def run(self, line: str) -> CommandResult:
         return run(self.directory, *shlex.split(line), "--at", self.acme.now.isoformat())
 
     def verify(self, line: str = ARTIFACT) -> CommandResult:
-        return self.run(f"verify {line} --trust trust.json")
+        return self.run(f"verify {line} --trust {self.trust_path}")
 
     def answer(self, line: str = ARTIFACT) -> tuple[int, str | None]:
         """Run ``verify --json``, and return the exit code and the error code, if there is one."""

@@ -21,7 +21,7 @@ ACTIVATE = ". ~/quorumseal-env/bin/activate\n"
 NEW_VENV = "python3 -m venv venv\n. venv/bin/activate\n"
 NO_NETWORK = "export https_proxy=http://127.0.0.1:9 http_proxy=http://127.0.0.1:9 no_proxy=\n"
 VERIFY_EXAMPLE = (
-    "quorumseal verify docs/examples/widget.tar.gz --version 1.0 --trust docs/examples/trust.json"
+    "quorumseal verify docs/examples/widget.tar.gz --version 1.0 --trust docs/examples/keys/trust.json"
     " --at 2027-01-04T12:00:00Z"
 )
 

@@ -34,7 +34,7 @@ def compare(file: Path, made: bytes) -> None:
 def test_the_committed_example_files_match_a_generated_example_release() -> None:
     acme = ExampleOrg()
     trust = json.dumps({"_type": TrustFile.TYPE, **acme.trust.to_json()}, indent=2) + "\n"
-    compare(EXAMPLES / "trust.json", trust.encode())
+    compare(EXAMPLES / "keys/trust.json", trust.encode())
     compare(EXAMPLES / ARTIFACT, GOOD)
     compare(EXAMPLES / BUNDLE, acme.release())
     compare(EXAMPLES / "status.json", acme.status())
@@ -46,6 +46,7 @@ def test_the_commands_of_a_guide_print_what_it_shows(page: str, tmp_path: Path) 
     directory = shutil.copytree(EXAMPLES, tmp_path / "examples")
     guide = (DOCS / page).read_text()
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+    environment["HOME"] = ".."  # A temporary path would change the output in every run.
 
     def transcript(block: re.Match[str]) -> str:
         text = ""
@@ -53,7 +54,7 @@ def test_the_commands_of_a_guide_print_what_it_shows(page: str, tmp_path: Path) 
         for line in re.findall(r"^\$ (.*)", block[1], re.MULTILINE):
             shell = ["sh", "-c", f"exec 2>&1; (exit {exit_code}); {line}"]
             ran = subprocess.run(shell, cwd=directory, env=environment, capture_output=True, text=True)
-            text = f"{text}$ {line}\n{ran.stdout}"
+            text = f"{text}$ {line}\n{ran.stdout.replace('../keys/', '~/keys/')}"
             exit_code = ran.returncode
         return f"```console\n{text}```"
 
@@ -61,7 +62,11 @@ def test_the_commands_of_a_guide_print_what_it_shows(page: str, tmp_path: Path) 
 
 
 @pytest.mark.slow
-def test_the_example_in_the_python_reference_verifies_the_example_release() -> None:
+def test_the_example_in_the_python_reference_verifies_the_example_release(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copytree(EXAMPLES / "keys", tmp_path / "keys/practice")
+    monkeypatch.setenv("HOME", str(tmp_path))
     (program,) = re.findall(r"```python\n(.*?)```", (DOCS / "reference/files.md").read_text(), re.DOTALL)
     printed = subprocess.run([sys.executable, "-c", program], cwd=EXAMPLES, capture_output=True, check=True)
     assert printed.stdout.startswith(b"widget 1.0 2027-01-04")
@@ -73,7 +78,7 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
     yield "Without a status file", 0, ARTIFACT
     yield "Another version", 3, f"{ARTIFACT} --product widget --version 2.0"
     yield "Another version, of whichever product", 3, f"{ARTIFACT} --version 1.1"
-    downloads.put("trust.json", b'{"organisation": "acme}')
+    downloads.put(downloads.trust_path, b'{"organisation": "acme}')
     yield "A slip in the trust file", 3, ARTIFACT
     downloads.trust()
     downloads.put("copy.tar.gz", GOOD)
@@ -121,6 +126,7 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
 
 @pytest.mark.slow
 def test_verify_output_matches_the_saved_snapshots(downloads: ConsumerDir) -> None:
+    downloads.keep_trust_apart()
     screens = []
     for title, exit_code, line in scenes(downloads):
         ran = downloads.verify(line)

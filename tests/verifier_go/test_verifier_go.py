@@ -44,7 +44,7 @@ def test_a_first_argument_named_verify_is_verified_like_any_other_file(
 ) -> None:
     downloads = shutil.copytree(PROJECT / "docs/examples", tmp_path / "downloads")
     (downloads / "verify").write_text("Nobody approved this file.")
-    options = ["--trust", "trust.json", "--at", "2027-01-04T12:00:00Z", "--json"]
+    options = ["--trust", "keys/trust.json", "--at", "2027-01-04T12:00:00Z", "--json"]
     command = [str(programs(tmp_path_factory).verifier), "verify", "widget.tar.gz", *options]
 
     ended = subprocess.run(command, cwd=downloads, capture_output=True, check=False)

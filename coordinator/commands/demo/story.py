@@ -90,7 +90,8 @@ class Story:
         self._product, version = name_release(file.name)
         self._release = f"{self._product}@{version}"
         self.bundle = kept / f"{self._release}.quorumseal.json"
-        self.proof = ["--bundle", str(self.bundle), "--trust", str(kept / "trust.json"), "--allow-demo"]
+        self._trust_file = kept / "keys/trust.json"
+        self.proof = ["--bundle", str(self.bundle), "--trust", str(self._trust_file), "--allow-demo"]
         self.review_page = kept / "review.html"
         self.audit_report = kept / "audit-report.html"
 
@@ -189,7 +190,8 @@ class Story:
 
         self._decide("bob", "gives the second approval from engineering", "approve", release)
         computers.run("alice", "fetch", release, "--to", str(self._kept))
-        shutil.copy(computers.directory / "alice/agent-trust.json", self._kept / "trust.json")
+        self._trust_file.parent.mkdir()
+        shutil.copy(computers.directory / "alice/agent-trust.json", self._trust_file)
 
         self._begin_part(
             "A user verifies the release offline, and then a copy with one more byte", pause=True

@@ -97,7 +97,7 @@ def test_without_a_terminal_or_other_programs_the_demo_releases_a_file_and_can_b
         "my-tool@2.1.quorumseal.json",
         "my-tool@2.1.signatures",
         "status.json",
-        "trust.json",
+        "keys",
         "review.html",
         "audit-report.html",
     }

@@ -151,7 +151,10 @@ def test_a_new_root_suggests_a_trust_update_without_a_status_file_if_there_is_a_
     policy = team.create_organization().run("alice", "policy show --toml").out
     (team.computer("alice") / "policy.toml").write_text(policy.replace("# status_url =", "status_url ="))
     name = team.run("alice", "policy edit policy.toml --renew-root --yes --json").json["proposal"]
-    assert "quorumseal trust update --trust trust.json\n" in team.run("bob", f"policy sign {name} --yes").out
+    assert (
+        "quorumseal trust update --trust ~/keys/acme/trust.json\n"
+        in team.run("bob", f"policy sign {name} --yes").out
+    )
 
 
 def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(team: ProcessOrg) -> None:

@@ -59,7 +59,7 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
     founded = team.run("alice", f"join {lines['alice']} --yes --code '{code}'").text
     team.finish(bob)
     assert "2 people, so it involves no fewer people than a regular release" in founded
-    assert "quorumseal verify FILE --trust trust.json --product widget" in founded
+    assert "quorumseal verify FILE --trust ~/keys/acme/trust.json --product widget" in founded
     assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
 
 

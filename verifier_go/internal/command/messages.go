@@ -19,7 +19,7 @@ var messages = map[string]struct{ reason, next string }{
 	"defect":           {"an internal error occurred", "Please report this bug, and include the files that trigger it."},
 	"usage.arguments":  {"the arguments are invalid", "For usage information, run with --help."},
 	"usage.ambiguous":  {"an option has the same name as a file in the current directory", "Move that file, or run the command from another directory."},
-	"usage.trust":      {"no trust file was specified", "Get trust.json from the vendor through a channel that you trust, separately from the download, and add --trust trust.json."},
+	"usage.trust":      {"no trust file was specified", "Get trust.json from the vendor through a channel that you trust, separately from the download. Keep it outside the download directory, and add its path, as in --trust ~/keys/acme/trust.json."},
 	"usage.bundles":    {"the directory has too many bundles to search", "Specify the bundle with --bundle."},
 	"usage.unreadable": {"a path cannot be read", "Specify readable regular files, or a directory that contains only such files. Symbolic links are not accepted."},
 

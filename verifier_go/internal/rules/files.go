@@ -34,30 +34,32 @@ func WithoutBrowserMarks(path string) string {
 func baseName(path string) string { return path[strings.LastIndex(path, "/")+1:] }
 
 // matchFiles checks that every file is an approved artifact, and that a directory has all artifacts (rule A).
-func matchFiles(files []File, all []subject, renamed bool) (renamedFiles []RenamedFile, err error) {
+// It returns the approved name of each file.
+func matchFiles(files []File, all []subject, renamed bool) (names []string, renamedFiles []RenamedFile, err error) {
 	if len(files) == 0 {
-		return nil, newError("artifact.missing")
+		return nil, nil, newError("artifact.missing")
 	}
 	artifacts := slices.DeleteFunc(slices.Clone(all), func(a subject) bool { return a.uri != "" })
 	found := map[string]bool{}
 	for _, file := range files {
 		artifact, err := file.artifact(artifacts, renamed)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if file.matchByName(artifacts) == nil {
 			renamedFiles = append(renamedFiles, RenamedFile{file.Path, artifact.name})
 		}
+		names = append(names, artifact.name)
 		found[artifact.name] = true
 	}
 	if slices.ContainsFunc(files, func(f File) bool { return f.InDirectory }) {
 		for _, artifact := range artifacts {
 			if !found[artifact.name] {
-				return nil, errorf("artifact.missing", "%s is missing", display.Untrusted(artifact.name))
+				return nil, nil, errorf("artifact.missing", "%s is missing", display.Untrusted(artifact.name))
 			}
 		}
 	}
-	return renamedFiles, nil
+	return names, renamedFiles, nil
 }
 
 // artifact returns the approved artifact that the file matches.
