@@ -7,7 +7,7 @@ from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.record.release_record import find_ratification_veto
 from quorumseal.replay.log_state import revocations_of
 from tests.harness.documents import DAY, approval, names, need, revoked_keys, subject
-from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg, witnessed_log
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.record.duty_helpers import (
     APPROVERS,
@@ -380,6 +380,24 @@ def test_a_release_cannot_finish_if_its_witnesses_are_blocked(org: InMemoryOrg) 
     org.release(witness="")
     for witness in ("alice", "bob", "carol"):
         org.block(witness, "dan rita")
+
+    assert duties(org) == [f"{CANNOT_FINISH} (request.no_witness)"]
+
+
+def test_the_witness_for_which_a_new_one_waits_is_asked_first(org: InMemoryOrg) -> None:
+    org.change(log=witnessed_log("alice dan", 2))
+    org.release(witness="alice")
+    org.change(log=witnessed_log("alice dan rita", 2))
+    assert duties(org) == ["witness alice"]
+
+    org.cosign_checkpoint("alice")
+    assert duties(org) == ["witness dan"]
+
+
+def test_a_release_cannot_finish_if_its_new_witness_waits_for_a_blocked_one(org: InMemoryOrg) -> None:
+    org.change(log=witnessed_log("bob dan"))
+    org.release(witness="")
+    org.block("bob", "dan rita")
 
     assert duties(org) == [f"{CANNOT_FINISH} (request.no_witness)"]
 
