@@ -8,14 +8,16 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.interop.oidc_token import JobRequestParams
 from quorumseal.kernel.documents import Subject
-from quorumseal.kernel.policy import Action, ReleaseKey
+from quorumseal.kernel.policy import Action, ReleaseKey, Root
 from quorumseal.kernel.statements import Request
+from quorumseal.policy.root_roles import root_quorum, root_roles_of
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.release_key.signing_conditions import check_may_sign, find_release_key
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.delivery import deliveries_of
 from quorumseal.rules.job_resumption import list_resumable
+from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import TOKEN_FILE, DeliveryOutcome, Evidence, Receipt, RequestNotes
 from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey
@@ -24,14 +26,15 @@ from tests.harness.agents import code_of
 from tests.harness.documents import DAY, names, rule, signer, subject
 from tests.harness.in_memory_org import QUORUM, ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.key_shares import with_threshold_keys
-from tests.harness.keys import key
+from tests.harness.keys import key, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.harness.publishers import PYPI
 
 VERSIONS: Final = ("1.0", "1.1", "1.2")
 BUILDS: Final = ("first", "second")
 ADMINISTRATORS: Final = ("alice", "bob")
-"""They are also the witnesses. They never leave, and keep their keys."""
+"""The first administrators and witnesses. They remain administrators, and keep their keys."""
+ROOT_THRESHOLD: Final = 2
 HOLDERS: Final = ("holder-1", "holder-2")
 PHONE_USER: Final = "paula"
 TAG_PUSHER: Final = "dan"
@@ -52,19 +55,23 @@ def files_of(version: str, build: str) -> tuple[Subject, ...]:
 
 
 class Organization(InMemoryOrg):
-    """To change the policy, change ``roles``, ``labels``, or ``rules``, and then call ``adopt_changes``."""
+    """To change the policy, change attributes such as ``roles``, and then call ``adopt_changes``."""
 
     def __init__(self, *, has_holders: bool) -> None:
         self.roles = dict.fromkeys(("alice", "dan", "frank"), "engineering")
         self.roles |= dict.fromkeys(("bob", "erin", PHONE_USER), "security")
         self.labels = {PHONE_USER: f"{PHONE_USER}/phone"}
         self.rules = dict(RULES)
+        self.witnesses = set(ADMINISTRATORS)
+        self.witness_threshold = 1
+        self.seated: set[str] = set()
+        """The people under ``[root.roles]``. Each is an administrator, and signs for their own role."""
         self.holders = HOLDERS if has_holders else ()
         self.issuer = FakeOidcIssuer("https://token.actions.githubusercontent.com")
 
-        administrators = " ".join(ADMINISTRATORS)
-        root = replace(ROOT, signers=tuple(signer(name, "root") for name in ADMINISTRATORS))
-        super().__init__(root, administrators, log=witnessed_log(administrators), **self.policy_fields())
+        super().__init__(self._draft_root(), " ".join(ADMINISTRATORS), **self.policy_fields())
+        self._adopted_labels = dict(self.labels)
+        self._adopted_seats = self.seats
         self.signs_findings = True
 
         self.policies_since_acceptance = {holder: [self.state.policy] for holder in self.holders}
@@ -80,19 +87,61 @@ class Organization(InMemoryOrg):
     def laptop_users(self) -> list[str]:
         return sorted(self.roles.keys() - {PHONE_USER})
 
+    @property
+    def administrators(self) -> list[str]:
+        return sorted(self.seated.union(ADMINISTRATORS))
+
+    @property
+    def seats(self) -> dict[str, set[str]]:
+        """The table ``[root.roles]``."""
+        seats: dict[str, set[str]] = {}
+        for name in sorted(self.seated):
+            seats.setdefault(self.roles[name], set()).add(name)
+        return seats
+
     def label_of(self, name: str) -> str:
         """Return the label of a member's current signing key."""
         return self.labels.get(name, name)
 
     def adopt_changes(self, **changes: Any) -> None:
         """Adopt the next policy, and resume the requests of CI jobs as the coordinator would."""
-        self.change(**self.policy_fields(), **changes)
+        root = self._draft_root()
+        is_new_root = (root.signers, root.quorum) != (self.state.root.signers, self.state.root.quorum)
+        proposal = self.propose("", root if is_new_root else None, **self.policy_fields(), **changes)
+
+        for role, seated in self._adopted_seats.items():
+            without_role = self._collect_signatures(proposal, absent=seated)
+            assert awaited_signers(without_role, self.state), f"Outvoted role: {role} did not have to sign."
+
+        self.adopt(self._collect_signatures(proposal, absent=set()))
+        self._adopted_labels = dict(self.labels)
+        self._adopted_seats = self.seats
         for policies in self.policies_since_acceptance.values():
             policies.append(self.state.policy)
 
         for interrupted in list(list_resumable(self.state, self.store, at=self.now)):
             with suppress(QuorumsealError):
                 self.resume(interrupted.request)
+
+    def _collect_signatures(self, proposal: Proposal, *, absent: set[str]) -> Proposal:
+        """Have members sign if the proposal says that it waits for them. Nobody uses a distrusted key."""
+        distrusted = self.state.blocked.union(revoked.id for revoked in proposal.policy.revoked_keys)
+        for name in self.laptop_users:
+            if name in absent or name not in awaited_signers(proposal, self.state):
+                continue
+
+            # In a rotation, the old key signs the root, and the new key signs the policy.
+            for label in {self._adopted_labels.get(name, name), self.label_of(name)}:
+                if key(label).id not in distrusted:
+                    proposal = sign_proposal(proposal, secret(label), self.state)
+        return proposal
+
+    def _draft_root(self) -> Root:
+        signers = []
+        for name in self.administrators:
+            roles = root_roles_of(name, self.seats)
+            signers.append(signer(self.label_of(name), " ".join(roles)))
+        return replace(ROOT, signers=tuple(signers), quorum=root_quorum(ROOT_THRESHOLD, self.seats.keys()))
 
     def policy_fields(self) -> dict[str, Any]:
         signers = [signer(self.label_of(name), role) for name, role in self.roles.items()]
@@ -109,7 +158,9 @@ class Organization(InMemoryOrg):
             targets=(replace(PYPI, break_glass=True),),
         )
 
-        fields = {"signers": tuple(signers), "rules": tuple(self.rules.values())}
+        witnesses = " ".join(self.label_of(name) for name in sorted(self.witnesses))
+        log = witnessed_log(witnesses, self.witness_threshold)
+        fields = {"signers": tuple(signers), "rules": tuple(self.rules.values()), "log": log}
         if self.holders:
             return fields | with_threshold_keys(settings, widget=" ".join(self.holders))
 
@@ -155,6 +206,15 @@ class Organization(InMemoryOrg):
     def tag_pusher(self) -> str:
         """The only person who has an account with the CI provider."""
         return TAG_PUSHER if TAG_PUSHER in self.roles else ADMINISTRATORS[0]
+
+    def is_waiting_witness(self, name: str) -> bool:
+        """Return whether the product makes a member's agent wait for the established witnesses."""
+        return bool(self.state.witnesses_awaited_by(f"acme/{name}"))
+
+    def run_witness(self, name: str) -> None:
+        """Cosign the log if the member's agent would."""
+        if self.state.needs_cosignature_from(f"acme/{name}") and not self.is_waiting_witness(name):
+            self.cosign_checkpoint(self.label_of(name))
 
     def run_job(self, version: str) -> Request:
         files = files_of(version, self.build_of(version))

@@ -51,6 +51,8 @@ class Team:
         self._reads_screens = seed % 5 == 0
         self.followed: set[str] = set()
         """The kinds of advice that somebody has followed."""
+        self.waiting_witnesses: set[str] = set()
+        """The people who ran a command while their agent had to wait for the established witnesses."""
         self.last_duties: dict[str, list[Duty]] = {}
 
     def check_repetitions(self) -> None:
@@ -83,9 +85,9 @@ class Team:
         idle_turns = 0
         for name in members * _MAX_ROUNDS:
             # Even `list` can make progress, because a witness's agent cosigns the log.
-            unwitnessed = len(org.state.cosignatures.commits)
+            log_size = len(org.store.entries)
             has_acted = self._use_phone() if name == PHONE_USER else self._use_computer(name)
-            if has_acted or len(org.state.cosignatures.commits) != unwitnessed:
+            if has_acted or len(org.store.entries) != log_size:
                 self._run_machines()
                 idle_turns = 0
             else:
@@ -148,8 +150,14 @@ class Team:
         return is_replaced and duty.version not in self._org.signed
 
     def _list_duties(self, name: str) -> list[Duty]:
+        must_wait = self._org.is_waiting_witness(name)
         listing = self._laptops.run(name, "quorumseal list --json")
         assert listing.exit == ExitCode.DONE, listing.text
+
+        if must_wait:
+            self._trace.append(f"{name}'s agent waits for the established witnesses.")
+            self.waiting_witnesses.add(name)
+            assert self._org.is_waiting_witness(name), f"Early cosignature: {name}'s agent did not wait."
 
         duties = [
             Duty(item["release"].removeprefix("widget@"), PendingAction(item["action"]), item["command"])
@@ -189,6 +197,9 @@ class Team:
         if duty.command == "quorumseal release-key accept":
             org.accept_policy(name)
             return
+
+        if duty.action is PendingAction.WITNESS:
+            assert not org.is_waiting_witness(name), f"Refused advice: {name}'s agent may not cosign yet."
 
         if duty.action is PendingAction.RERUN_JOB:
             assert name == org.tag_pusher, f"Refused advice: {name} has no account with the CI provider."

@@ -13,7 +13,7 @@ from quorumseal.replay import ceremony_state, index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_store import LogHistory
 from tests.harness.documents import DAY
-from tests.harness.liveness_org import ADMINISTRATORS, VERSIONS, Organization
+from tests.harness.liveness_org import VERSIONS, Organization
 from tests.liveness.advice import Team
 from tests.liveness.history import History
 from tests.liveness.laptops import Laptops, open_laptops
@@ -39,6 +39,7 @@ class Outcome(NamedTuple):
 
     events: set[str]
     followed: set[str]
+    waiting_witnesses: set[str]
     impossible: set[Goal]
     """What the administrators were rightly told cannot be finished."""
 
@@ -96,7 +97,11 @@ def _explore(seed: int, trace: list[str]) -> Outcome:
             trace.append("The holds expire.")
             org.wait(4 * DAY)
             impossible |= _finish_work(history, team, laptops, trace)
-    return Outcome(set(history.events), team.followed, impossible)
+
+    # Releases can finish without some witnesses, but a change of witnesses is confirmed only by all of them.
+    lagging = org.witnesses.intersection(agent.owner for agent in org.state.stops.lagging)
+    assert not lagging, f"Stalled witness: the agents of {sorted(lagging)} never cosign."
+    return Outcome(set(history.events), team.followed, team.waiting_witnesses, impossible)
 
 
 def _finish_work(history: History, team: Team, laptops: Laptops, trace: list[str]) -> set[Goal]:
@@ -104,7 +109,7 @@ def _finish_work(history: History, team: Team, laptops: Laptops, trace: list[str
     team.follow_advice()
     unfinished = history.oracle.unfinished()
 
-    for administrator in ADMINISTRATORS:
+    for administrator in history.org.administrators:
         duties = team.last_duties[administrator]
         reported = {duty.version for duty in duties if duty.action is PendingAction.CANNOT_FINISH}
         for goal in sorted(unfinished):

@@ -26,6 +26,9 @@ from tests.liveness.oracle import Oracle
 
 _Item = TypeVar("_Item")
 _LENGTH: Final = 18
+_FIRST_SEED_WITH_ALL_EVENTS: Final = 300
+"""Lower seeds keep their witnesses and seats, so fewer policy changes interrupt their releases."""
+_LENGTH_WITH_ALL_EVENTS: Final = 24
 _ROLES: Final = ("engineering", "security")
 
 
@@ -38,6 +41,7 @@ class History:
 
     def __init__(self, seed: int, trace: list[str]) -> None:
         self._random = Random(seed)
+        self._has_all_events = seed >= _FIRST_SEED_WITH_ALL_EVENTS
         self._trace = trace
         self.org = Organization(has_holders=seed % 2 == 1)
         self.oracle = Oracle(self.org)
@@ -46,8 +50,15 @@ class History:
         self._first_head = self.org.state.witness_state.head
 
     def play(self) -> None:
-        while len(self.events) < _LENGTH:
-            (event,) = self._random.choices(list(EVENT_WEIGHTS), list(EVENT_WEIGHTS.values()))
+        weights = EVENT_WEIGHTS
+        length = _LENGTH
+        if self._has_all_events:
+            weights = EVENT_WEIGHTS | WITNESS_AND_SEAT_WEIGHTS
+            length = _LENGTH_WITH_ALL_EVENTS
+            self._play_event(History.give_seat)
+
+        while len(self.events) < length:
+            (event,) = self._random.choices(list(weights), list(weights.values()))
             with suppress(QuorumsealError, _NotPossibleError):
                 self._play_event(event)
 
@@ -59,8 +70,16 @@ class History:
         self._trace.append(event(self))
         self.events.append(event.__name__)
 
-        if self._random.random() < 0.8:
+        if self._has_all_events:
+            self._run_some_witnesses()
+        elif self._random.random() < 0.8:
             self.org.cosign_checkpoint()
+
+    def _run_some_witnesses(self) -> None:
+        """Leave most laptops closed, so that new witnesses have to wait and changes overlap."""
+        for name in sorted(self.org.witnesses):
+            if self._random.random() < 0.3:
+                self.org.run_witness(name)
 
     # Requests
 
@@ -161,7 +180,10 @@ class History:
         return f"{name} joins {self.org.roles[name]}."
 
     def remove_member(self) -> str:
-        name = self._pick_employee()
+        name = self._pick_dispensable_employee()
+        if name in self.org.witnesses:
+            self._drop_witness(name)
+        self.org.seated.discard(name)
         del self.org.roles[name]
         self._adopt_changes()
         self.oracle.note_removal(name)
@@ -174,12 +196,12 @@ class History:
         return f"{name} rotates their key."
 
     def reset_key(self) -> str:
-        name = self._pick_employee()
+        name = self._pick_dispensable_employee()
         self._revoke_key(name, good_until=self.org.state.witness_state.head)
         return f"{name} gets a new key, and the old key is revoked from now on."
 
     def block_key(self) -> str:
-        name = self._pick_employee()
+        name = self._pick_dispensable_employee()
         self.org.block(name, " ".join(ADMINISTRATORS))
         self._blocked.append(name)
         self.oracle.note_distrust(name, key(self.org.label_of(name)).id)
@@ -219,9 +241,8 @@ class History:
         old_label = self.org.label_of(name)
         self.oracle.note_distrust(name, key(old_label).id)
         self._replace_key(name)
-        self._adopt_changes(
-            revoked_keys=self.org.state.policy.revoked_keys + revoked_keys(old_label, good_until)
-        )
+        revoked = revoked_keys(f"{old_label} {old_label}/witness", good_until)
+        self._adopt_changes(revoked_keys=self.org.state.policy.revoked_keys + revoked)
 
     def _adopt_changes(self, **changes: object) -> None:
         try:
@@ -229,6 +250,75 @@ class History:
         except QuorumsealError as error:
             # This event cannot be skipped like others, because it has already changed the staff or the rules.
             raise AssertionError(f"The history's policy was refused: {error.code_and_cause}") from error
+
+    # Witnesses
+
+    def add_witness(self) -> str:
+        name = self._pick(name for name in self._unblocked_users() if name not in self.org.witnesses)
+        self.org.witnesses.add(name)
+        self._adopt_changes()
+        return f"{name} becomes a witness."
+
+    def remove_witness(self) -> str:
+        name = self._pick(sorted(self.org.witnesses))
+        self._drop_witness(name)
+        self._adopt_changes()
+        return f"{name} stops being a witness, and the threshold is {self.org.witness_threshold}."
+
+    def replace_witness(self) -> str:
+        old = self._pick(sorted(self.org.witnesses))
+        new = self._pick(name for name in self._unblocked_users() if name not in self.org.witnesses)
+        self.org.witnesses.add(new)
+        self._drop_witness(old)
+        self._adopt_changes()
+        return f"{new} replaces {old} as a witness."
+
+    def change_witness_threshold(self) -> str:
+        possible = range(1, len(self.org.witnesses) + 1)
+        threshold = self._pick(number for number in possible if number != self.org.witness_threshold)
+        self.org.witness_threshold = threshold
+        self._adopt_changes()
+        return f"The log now needs {threshold} of the witnesses {sorted(self.org.witnesses)}."
+
+    def _drop_witness(self, name: str) -> None:
+        if self.org.witnesses == {name}:
+            raise _NotPossibleError
+        self.org.witnesses.remove(name)
+        self.org.witness_threshold = min(self.org.witness_threshold, len(self.org.witnesses))
+
+    # Seats of protected roles
+
+    def give_seat(self) -> str:
+        name = self._pick(name for name in self._unblocked_users() if name not in self.org.seated)
+        self.org.seated.add(name)
+        self._adopt_changes()
+        return f"{name} gets a seat for {self.org.roles[name]}."
+
+    def move_seat(self) -> str:
+        old = self._pick(sorted(self.org.seated))
+        new = self._pick(name for name in self._unblocked_colleagues(old) if name not in self.org.seated)
+        self.org.seated.remove(old)
+        self.org.seated.add(new)
+        self._adopt_changes()
+        return f"{new} takes over {old}'s seat for {self.org.roles[old]}."
+
+    def lose_seat(self) -> str:
+        name = self._pick(filter(self._is_dispensable, sorted(self.org.seated)))
+        self.org.seated.remove(name)
+        self._adopt_changes()
+        return f"{name} loses their seat for {self.org.roles[name]}."
+
+    def end_protection(self) -> str:
+        role = self._pick(self.org.seats)
+        self.org.seated -= self.org.seats[role]
+        self._adopt_changes()
+        return f"The {role} role is no longer protected."
+
+    def _is_dispensable(self, name: str) -> bool:
+        """Losing the last administrator of a protected role locks the policy, which is by design."""
+        if name not in self.org.seated:
+            return True
+        return any(colleague in self.org.seated for colleague in self._unblocked_colleagues(name))
 
     # Time and machines
 
@@ -279,9 +369,20 @@ class History:
         return self._pick(request for request in requests if request.action in actions)
 
     def _pick_employee(self) -> str:
-        return self._pick(
-            name for name in self.org.laptop_users if name not in (*ADMINISTRATORS, *self._blocked)
-        )
+        return self._pick(name for name in self._unblocked_users() if name not in ADMINISTRATORS)
+
+    def _pick_dispensable_employee(self) -> str:
+        name = self._pick_employee()
+        if not self._is_dispensable(name):
+            raise _NotPossibleError
+        return name
+
+    def _unblocked_users(self) -> list[str]:
+        return [name for name in self.org.laptop_users if name not in self._blocked]
+
+    def _unblocked_colleagues(self, name: str) -> list[str]:
+        roles = self.org.roles
+        return [other for other in self._unblocked_users() if other != name and roles[other] == roles[name]]
 
 
 def _describe(request: Request) -> str:
@@ -319,3 +420,14 @@ EVENT_WEIGHTS: Final[dict[Callable[[History], str], int]] = {
     History.refuse_delivery: 2,
 }
 """How often each event is tried. Events that are rarely possible have greater weights."""
+
+WITNESS_AND_SEAT_WEIGHTS: Final[dict[Callable[[History], str], int]] = {
+    History.add_witness: 4,
+    History.remove_witness: 2,
+    History.replace_witness: 4,
+    History.change_witness_threshold: 4,
+    History.give_seat: 3,
+    History.move_seat: 2,
+    History.lose_seat: 4,
+    History.end_protection: 1,
+}

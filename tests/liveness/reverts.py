@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rules of ADR 65, each taken out of the product, with a history that then fails.
+"""Rules for work (ADR 65), witnesses, and seats, each taken out of the product, with a history that fails.
 
 A change to the events or their weights gives every seed another history. To find a new seed for a revert, run
 ``python -m tests.liveness --quiet --revert NAME SEED...``.
@@ -7,9 +7,12 @@ A change to the events or their weights gives every seed another history. To fin
 
 from typing import Final, NamedTuple
 
+from quorumseal.policy.root_roles import root_roles_of
 from quorumseal.record.duties import _DutyFinder
+from quorumseal.replay.stops import StopTracker
 from quorumseal.rules import version_conflicts, work
 from quorumseal.rules.trial_run import TrialRun
+from signer_agent.replica import witness
 from tests.simulation.planted_bugs import PlantedBug
 
 
@@ -152,5 +155,30 @@ REVERTS: Final = {
         PlantedBug(_DutyFinder.for_approved_release, "self._stop_release(self._state.policy.persons)", "()"),
         seed=198,
         failure="Dead end",
+    ),
+    "a release that lost its witnesses is not work": Revert(
+        PlantedBug(_DutyFinder._lacks_valid_bundle, "_FIXED_BY_NEW_APPROVAL", "(Validity.REVOKED_KEY,)"),
+        seed=304,
+        failure="Dead end",
+    ),
+    "a new witness does not wait": Revert(
+        PlantedBug(witness._find_needed_name, "state.witnesses_awaited_by(name)", "False"),
+        seed=301,
+        failure="Early cosignature",
+    ),
+    "a new witness waits for more witnesses than are established": Revert(
+        PlantedBug(StopTracker.awaited_by, "return established - with_change", "return established"),
+        seed=301,
+        failure="Stalled witness",
+    ),
+    "a waiting witness is asked to cosign": Revert(
+        PlantedBug(_DutyFinder._witness, "self._state.witnesses_awaited_by(name) or ", ""),
+        seed=312,
+        failure="Refused advice",
+    ),
+    "any administrator fills a protected role's seat": Revert(
+        PlantedBug(root_roles_of, "name in names", "True"),
+        seed=300,
+        failure="Outvoted role",
     ),
 }

@@ -6,13 +6,13 @@ from typing import Final
 import pytest
 
 from tests.liveness.explorer import explore
-from tests.liveness.history import EVENT_WEIGHTS, History
+from tests.liveness.history import EVENT_WEIGHTS, WITNESS_AND_SEAT_WEIGHTS, History
 from tests.liveness.reverts import REVERTS
 
 pytestmark = pytest.mark.slow
 
-EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63, 297)
-DEEP_SEEDS: Final = range(300)
+EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63, 297, 305, 312)
+DEEP_SEEDS: Final = range(400)
 
 
 @pytest.mark.parametrize("seed", EVERYDAY_SEEDS)
@@ -27,7 +27,7 @@ def test_the_everyday_histories_include_every_event() -> None:
         history.play()
         played.update(history.events)
 
-    assert played == {event.__name__ for event in EVENT_WEIGHTS}
+    assert played == {event.__name__ for event in EVENT_WEIGHTS | WITNESS_AND_SEAT_WEIGHTS}
 
 
 @pytest.mark.parametrize("name", REVERTS)
@@ -38,10 +38,17 @@ def test_a_revert_still_fits_the_products_code(name: str, monkeypatch: pytest.Mo
 @pytest.mark.deep("liveness")
 @pytest.mark.parametrize("seed", DEEP_SEEDS)
 def test_no_history_has_a_dead_end_or_refused_advice(seed: int, request: pytest.FixtureRequest) -> None:
-    impossible = explore(seed).impossible
+    outcome = explore(seed)
 
-    result = 'have a confirmed "cannot finish"' if impossible else "finish all work"
-    request.node.user_properties.append(("counted", f"Liveness histories that {result}"))
+    facts = ['have a confirmed "cannot finish"' if outcome.impossible else "finish all work"]
+    if outcome.waiting_witnesses:
+        facts.append("run the agent of a waiting witness")
+    for event in WITNESS_AND_SEAT_WEIGHTS:
+        if event.__name__ in outcome.events:
+            facts.append(f"include {event.__name__}")
+
+    for fact in facts:
+        request.node.user_properties.append(("counted", f"Liveness histories that {fact}"))
 
 
 @pytest.mark.deep("liveness")
