@@ -520,17 +520,18 @@ def test_an_old_token_does_not_reopen_a_canceled_request(people: CliOrg, interru
     check_nobody_approves(people, "not valid at the time")
 
 
-@pytest.mark.parametrize(("content", "is_warned"), [(GOOD, True), (b"an earlier build", False)])
-def test_a_replay_of_a_canceled_job_request_is_a_warning_but_a_new_build_is_not(
-    people: CliOrg, issuer: FakeOidcIssuer, content: bytes, is_warned: bool
+@pytest.mark.parametrize(("content", "code"), [(GOOD, "rejected-before"), (b"other", "rejected-other-files")])
+def test_a_canceled_job_request_is_a_warning_for_a_replay_and_for_a_new_build(
+    people: CliOrg, issuer: FakeOidcIssuer, content: bytes, code: str
 ) -> None:
     token = {TOKEN_FILE: mint_token(people, issuer)}
     first = log_job_request(people, issuer, token, artifacts=(subject(ARTIFACT, content),))
     people.org.cancel(first, "bob")
     log_job_request(people, issuer, token)
     answer = people.run("alice", "approve widget@1.0 --yes", exit_code=None)
-    assert ("alice" not in people.signers()) == is_warned, answer.text
-    assert ("bob canceled a CI job's earlier request" in answer.text) == is_warned
+    assert "alice" not in people.signers()
+    assert "bob canceled an earlier request" in answer.text
+    assert f"--accept-warnings {code}" in answer.err
 
 
 @pytest.mark.parametrize("history", ["direct", "resumed", "forged"])
