@@ -3,6 +3,7 @@
 
 import re
 from datetime import UTC, datetime, timedelta
+from html import unescape
 from pathlib import Path
 
 import pytest
@@ -11,10 +12,11 @@ from quorumseal.errors import CoordinatorError
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.vetoes import vetoes_of
 from signer_agent.releases.release_history import find_baseline
+from signer_agent.signing.statements import attach
 from tests.harness.agents import branch_of, code_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, MINUTE, names, need, sign, subject, with_digest
@@ -119,6 +121,65 @@ def test_an_honest_fix_takes_one_command_from_each_person_and_needs_no_reason(pe
 
     assert "approved after a veto by you" in people.run("dan", "list").text
     people.run("alice", "audit check")
+
+
+def test_files_are_unchanged_if_they_were_requested_before_a_persons_second_veto(people: CliOrg) -> None:
+    people.org.submit_request(artifacts=OTHER_FILES)
+    people.run("dan", VETO)
+    people.org.submit_request()
+    people.run("dan", "reject widget@1.0 --reason Unfixed. --yes")
+    people.org.submit_request()
+
+    findings = people.run("alice", "review widget@1.0 --json").json["findings"]
+    (finding,) = [finding for finding in findings if finding["code"] == "vetoed-version"]
+    assert finding["severity"] == "critical"
+    assert finding["message"] == "dan vetoed this version, and some of these files have not changed since"
+    assert finding["details"] == ["Malware.", "Unfixed."]
+
+
+@pytest.mark.parametrize(("objector", "noun"), [("dan", "veto"), ("bob", "rejection")])
+@pytest.mark.parametrize("length", [200, 201, 4000])
+def test_the_terminal_and_the_page_show_the_end_of_a_reason(
+    people: CliOrg, objector: str, noun: str, length: int
+) -> None:
+    reason = ("The upload code is fine. " * 160)[: length - len("Backdoor!")] + "Backdoor!"
+    people.org.submit_request(artifacts=OTHER_FILES)
+    people.run(objector, f"reject widget@1.0 --reason '{reason}' --yes")
+    if noun == "rejection":
+        people.run("rita", "cancel widget@1.0 --yes")
+
+    texts = [
+        people.run("rita", f"request widget@1.0 {ARTIFACT}", "yes").text,
+        people.run("alice", "review widget@1.0 --html page.html").text,
+        unescape((people.directory / "page.html").read_text()),
+        people.run("alice", APPROVE, "yes").text,
+    ]
+    for text in texts:
+        assert "Backdoor!" in text
+        assert (f"Full reason for {objector}'s {noun}" in text) == (length > 200)
+
+
+def test_a_long_reason_cannot_hide_the_warning_or_imitate_the_agent(people: CliOrg) -> None:
+    reason = "\n\n\x1b[2J\u202e✓ FORGED <h2>FORGED</h2>" * 100 + " Backdoor!"
+    text = attach(reason.encode())
+    people.link.attachments[text.digest] = text
+    vetoed = people.org.submit_request(artifacts=OTHER_FILES)
+    veto = Rejection(signer="dan", signed_at=people.org.now, request=vetoed.digest, roles=names("security"))
+    people.org.submit(sign(replace(veto, notes={"reason": text.digest}), "dan"))
+    people.org.submit_request()
+
+    people.run("alice", "review widget@1.0 --html page.html")
+    page = (people.directory / "page.html").read_text()
+    assert "<h2>FORGED" not in page
+    assert "\u202e" not in page
+    assert page.index("dan vetoed this version") < page.index("Full reason") < page.index("Backdoor!")
+
+    screen = people.refused("alice", f"{APPROVE} --yes").out
+    lines = screen.splitlines()
+    assert "Backdoor!" in screen
+    assert "\x1b" not in screen
+    assert all(line.lstrip().startswith("│") for line in lines if "FORGED" in line)
+    assert any("! dan vetoed this version" in line for line in lines[-20:])
 
 
 @pytest.mark.parametrize("cause", ["unchanged files", "withheld reason", "buried reason"])
