@@ -81,7 +81,7 @@ NEW_LOG_SETTINGS: Final[dict[str, Any]] = {
 """These are exempt from the list of differences, because only the first policy of a new log may have them."""
 
 
-def with_setting(proposal: Proposal, name: str, value: object) -> Proposal:
+def with_setting(proposal: Proposal, name: str, value: Any) -> Proposal:
     settings = replace(require_settings(proposal.policy), **{name: value})
     changed = with_policy(proposal, notes=settings.to_json())
     # Unreadable settings are always displayed and refused, so they would pass every test.
