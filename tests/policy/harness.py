@@ -94,6 +94,7 @@ def org_from_file(file: str = FILE) -> InMemoryOrg:
     assert first.root is not None
     return InMemoryOrg(
         first.root,
+        by=" ".join(signer.name for signer in first.root.signers if signer.keys),
         **{name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes", "expires")},
     )
 

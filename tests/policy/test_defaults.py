@@ -206,8 +206,10 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         ("Witnesses", witnesses),
         (
             "Administrators",
-            "Every part of this policy can be changed by any 2 of alice, bob, and carol, "
-            "even without security.",
+            (
+                "Every part of this policy can be changed by any 2 of alice, bob, and carol, "
+                "even without security."
+            ),
         ),
     ]
 

@@ -247,7 +247,7 @@ def test_the_review_notices_a_change_that_makes_every_administrator_necessary(
 ) -> None:
     org = org_from_file(file)
     review = reviewed(org, drafted(org, replace(config_of(org), **changes)))
-    is_warned = "Every policy change will need" in " ".join(notice_texts(review.warnings))
+    is_warned = "no administrator can stand in" in " ".join(notice_texts(review.warnings))
     assert review.leaves_no_spare == leaves_no_spare
     assert is_warned == leaves_no_spare
 
