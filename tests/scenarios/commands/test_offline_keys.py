@@ -149,7 +149,8 @@ def test_a_large_new_team_gets_seven_administrators_and_no_warning_about_its_key
             f"p{n}" for n in range(7)
         ]
 
-        file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"a"} for number in range(8)})
+        roles_of = {f"p{number}": {"a", "abc"[number % 3]} for number in range(8)}
+        file = suggest_policy_file("acme", ["widget"], roles_of)
         (team.computer("p0") / "policy.toml").write_text(file)
         proposed = team.run("p0", "policy edit policy.toml --yes --json").json
         assert "root" not in {difference["about"] for difference in proposed["differences"]}
