@@ -154,9 +154,10 @@ def _find_meant_requests(context: CommandContext, options: Options) -> list[Cere
         check_not_ratification(context, release)
         return group
 
-    # Any request that is still open is a hold or a revocation.
+    # Any request that is still open is a hold or a revocation. CI jobs request neither, so one that is only
+    # on the signer's behalf could be a decoy, which the coordinator signed with a job's key.
     for ceremony in context.ceremonies(release):
-        if not ceremony.ending and context.name in ceremony.request.requesters:
+        if not ceremony.ending and ceremony.request.signer == context.name:
             if options.yes:  # The script may have meant a release, which was approved in the meantime.
                 raise context.unnamed_error(ceremony, f"cancel {describe_request(ceremony.request)}")
             return [ceremony]

@@ -208,7 +208,7 @@ class Organization(InMemoryOrg):
         return TAG_PUSHER if TAG_PUSHER in self.roles else ADMINISTRATORS[0]
 
     def is_waiting_witness(self, name: str) -> bool:
-        """Return whether the product makes a member's agent wait for the established witnesses."""
+        """Return whether the product makes a member's agent wait for the earlier witnesses."""
         return bool(self.state.witnesses_awaited_by(f"acme/{name}"))
 
     def run_witness(self, name: str) -> None:

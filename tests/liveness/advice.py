@@ -52,7 +52,7 @@ class Team:
         self.followed: set[str] = set()
         """The kinds of advice that somebody has followed."""
         self.waiting_witnesses: set[str] = set()
-        """The people who ran a command while their agent had to wait for the established witnesses."""
+        """The people who ran a command while their agent had to wait for the earlier witnesses."""
         self.last_duties: dict[str, list[Duty]] = {}
 
     def check_repetitions(self) -> None:
@@ -155,7 +155,7 @@ class Team:
         assert listing.exit == ExitCode.DONE, listing.text
 
         if must_wait:
-            self._trace.append(f"{name}'s agent waits for the established witnesses.")
+            self._trace.append(f"{name}'s agent waits for the earlier witnesses.")
             self.waiting_witnesses.add(name)
             assert self._org.is_waiting_witness(name), f"Early cosignature: {name}'s agent did not wait."
 

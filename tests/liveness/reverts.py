@@ -166,13 +166,17 @@ REVERTS: Final = {
         seed=301,
         failure="Early cosignature",
     ),
-    "a new witness waits for more witnesses than are established": Revert(
-        PlantedBug(StopTracker.awaited_by, "return established - with_change", "return established"),
+    "a new witness waits for more witnesses than it needs": Revert(
+        PlantedBug(StopTracker.awaited_by, "return earlier - with_change", "return earlier"),
         seed=301,
         failure="Stalled witness",
     ),
     "a waiting witness is asked to cosign": Revert(
-        PlantedBug(_DutyFinder._witness, "self._state.witnesses_awaited_by(name) or ", ""),
+        PlantedBug(
+            _DutyFinder._witness,
+            "{other for other in awaited if not self._state.witnesses_awaited_by(other)}",
+            "{name}",
+        ),
         seed=312,
         failure="Refused advice",
     ),

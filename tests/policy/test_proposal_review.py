@@ -272,7 +272,7 @@ def test_a_new_log_key_loses_only_a_bundle_that_could_still_be_witnessed(days: i
         ("bob", "alice bob", False),
     ],
 )
-def test_the_review_warns_if_no_established_witness_remains(
+def test_the_review_warns_if_no_earlier_witness_remains(
     witnesses: str, cosigned: str, is_warned: bool
 ) -> None:
     org = org_from_file()

@@ -283,7 +283,7 @@ def awaited_by(org: InMemoryOrg, name: str) -> str:
         ("dan rita", 2, "rita", ""),
     ],
 )
-def test_a_new_witness_waits_for_a_threshold_of_the_established_ones_or_for_all(
+def test_a_new_witness_waits_for_a_threshold_of_the_earlier_ones_or_for_all(
     org: InMemoryOrg, witnesses: str, threshold: int, cosigned: str, awaited: str
 ) -> None:
     org.change(log=witnessed_log(witnesses, threshold))
@@ -300,6 +300,20 @@ def test_a_new_witness_waits_for_a_blocked_one_until_it_is_removed(org: InMemory
     assert awaited_by(org, "dan") == "carol"
     org.change(log=witnessed_log("dan"))
     assert awaited_by(org, "dan") == ""
+
+
+def test_witnesses_wait_in_the_order_in_which_policies_added_them(org: InMemoryOrg) -> None:
+    org.change(log=witnessed_log("alice dan"))
+    org.change(log=witnessed_log("alice dan rita", 2))
+    assert awaited_by(org, "dan") == "alice"
+    assert awaited_by(org, "rita") == "alice dan"
+
+    org.change(log=witnessed_log("dan rita"))
+    assert awaited_by(org, "dan") == ""
+    assert awaited_by(org, "rita") == "dan"
+
+    org.change(log=witnessed_log("alice dan rita"))
+    assert awaited_by(org, "alice") == "dan rita"
 
 
 def test_a_new_witness_still_waits_in_a_new_log(org: InMemoryOrg) -> None:

@@ -231,3 +231,31 @@ def test_after_a_confirmed_policy_a_retired_root_gets_nothing_signed_or_delivere
     assert people.run("pub", "agent run --once", exit_code=3).code == "log.fork"
     publisher = people.agent_factory.open("pub")
     assert publisher.state.policy.digest == main.state.policy.digest
+
+
+def test_omitting_a_cosignature_does_not_end_the_wait_of_a_new_witness(people: CliOrg) -> None:
+    main = people.org
+    main.release()
+    people.agent_factory.synced("rita")
+    main.change(log=witnessed_log("alice bob carol dan"))
+    hidden = branch_of(main)
+    withheld = main.propose(log=witnessed_log("dan rita"))
+    main.release("1.0", "revoke")
+    for name in "alice", "bob", "carol", "dan":
+        people.agent_factory.synced(name)
+    assert "Confirmed" in people.run("carol", WAIT).text
+
+    hidden.now = main.now
+    hidden.adopt(withheld)
+    people.link.org = hidden
+    size = hidden.state.size
+    rita = people.agent_factory.synced("rita")
+    assert hidden.state.size == size
+    assert rita.state.witnesses_awaited_by("acme/rita") == {"acme/dan"}
+
+
+def test_a_forged_hold_in_the_signers_name_does_not_attract_a_cancellation(people: CliOrg) -> None:
+    decoy = people.org.force_request("ci", "hold", on_behalf_of="alice")
+    result = people.run("alice", "cancel widget@1.0 --reason Leak.", exit_code=None)
+    assert "No release of widget 1.0 is waiting for approval." in result.text
+    assert not people.org.ceremony_state_of(decoy).ending
