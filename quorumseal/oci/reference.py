@@ -76,22 +76,16 @@ def find_reference(image: RequestedImage) -> ImageReference | None:
     return reference if image.uri == f"{IMAGE_SCHEME}{reference}" else None
 
 
-def tag_fits(tag: str, version: str, *, allow_variant: bool = False) -> bool:
+def tag_fits(tag: str, version: str) -> bool:
     """Return whether a tag promises no version, this version, or a leading part of this version.
 
     For version 1.0.3, the tags ``latest`` and ``v1.0`` fit. The check prevents an attacker from serving an
     old release under a newer version's tag.
-
-    Args:
-        allow_variant: Also accept a suffix, as in ``1.0.3-alpine``. A verifier must not, because ``1.0.3-2``
-            can be a later release.
     """
     tag = tag.removeprefix("v")
     version = version.removeprefix("v")
     spellings = (version, version.replace("+", "_"))  # An image tag cannot contain "+".
 
-    if allow_variant and any(tag.startswith(f"{spelling}-") for spelling in spellings):
-        return True
     if not re.search(r"\d", tag):
         return True  # The tag promises no version.
     return any(f"{spelling}.".startswith(f"{tag}.") for spelling in spellings)

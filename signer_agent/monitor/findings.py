@@ -173,11 +173,18 @@ class Judge:
         if self.location.kind == "pypi":
             return item.file_name in release.artifacts[item.sha256]
 
-        # If 1.0-2 is a release of its own, its tag must not pass as a variant of 1.0.
-        tag = _as_tag(item.version)
-        if tag in self._version_tags:
-            return tag == _as_tag(release.version)
-        return tag_fits(item.version, release.version, allow_variant=True)
+        if named := self._find_named_version(item.version):
+            return named == _as_tag(release.version)
+        return tag_fits(item.version, release.version)
+
+    def _find_named_version(self, tag: str) -> str | None:
+        """Return the longest released version that a tag spells, apart from a suffix such as ``-alpine``."""
+        candidate = _as_tag(tag)
+        while candidate:
+            if candidate in self._version_tags:
+                return candidate
+            candidate = candidate.rpartition("-")[0]
+        return None
 
 
 def _as_tag(version: str) -> str:

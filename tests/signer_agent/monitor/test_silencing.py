@@ -14,14 +14,17 @@ from tests.signer_agent.monitor.fake_world import MonitorHarness, Page
 
 
 @pytest.mark.parametrize(("version", "other"), [("1.0.0-2", "1.0.0"), ("1.4", "1.4.0-rc1")])
+@pytest.mark.parametrize("suffix", ["", "-alpine"])
 def test_an_image_tag_that_spells_a_releases_version_fits_no_other_release(
-    world: MonitorHarness, version: str, other: str
+    world: MonitorHarness, version: str, other: str, suffix: str
 ) -> None:
     registry = world.start("oci", other, version)
+    tag = version + suffix
+    registry.publish(tag, version)
     world.expect()
 
-    registry.publish(version, other)
-    world.expect(f"critical: The tag {version} * has approved bytes, but its name does not fit *")
+    registry.publish(tag, other)
+    world.expect(f"critical: The tag {tag} * has approved bytes, but its name does not fit *")
 
 
 def test_a_dist_tag_that_points_to_a_revoked_version_is_critical_even_if_it_is_deprecated(
