@@ -19,12 +19,11 @@ def test_at_a_terminal_the_demo_prints_what_the_tutorial_and_the_readme_show(tea
     (transcript,) = re.findall(r"(?s)```text\n(.*?)```", (DOCS.parent / "README.md").read_text())
     check_output(transcript, printed)
     left = {path.name for path in team.computer("tmp").glob("*/*")}
-    assert left == {
+    assert left == {"download", "keys", "review.html", "audit-report.html"}
+    downloaded = {path.name for path in team.computer("tmp").glob("*/download/*")}
+    assert downloaded == {
         "widget-1.0.0.tgz",
         "widget@1.0.0.quorumseal.json",
         "widget@1.0.0.signatures",
-        "audit-report.html",
-        "review.html",
         "status.json",
-        "keys",
     }

@@ -15,7 +15,7 @@ from typing import Final
 
 from coordinator.commands.demo.computers import Computers, open_computers
 from coordinator.commands.demo.samples import write_sample
-from coordinator.commands.demo.story import Story
+from coordinator.commands.demo.story import DOWNLOAD_DIRECTORY, Story
 from quorumseal.cli.options import CommandOptions
 from quorumseal.cli.prompts import YesOption, can_ask
 from quorumseal.errors import ExitCode, UserFacingError
@@ -59,10 +59,12 @@ def run(options: Options) -> int:
 
     stream = sys.stderr if options.json else sys.stdout
     with _keeping_only_on_success() as kept, open_computers(kept, stream) as computers:
+        download = kept / DOWNLOAD_DIRECTORY
+        download.mkdir()
         if options.file:
             file = Path(options.file).absolute()
         else:
-            file = write_sample(kept, "widget", "1.0.0")
+            file = write_sample(download, "widget", "1.0.0")
 
         is_interactive = can_ask() and not options.yes
         story = Story(computers, file, kept, is_interactive=is_interactive)

@@ -23,6 +23,8 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 
+DOWNLOAD_DIRECTORY: Final = "download"
+"""Where the demo keeps what a user would download, apart from the trust file."""
 _POLICY: Final = """\
 organization = "acme"
 demo = true
@@ -83,13 +85,13 @@ class Story:
         self._computers = computers
         self._screen = Screen(computers.stream)
         self._file = file
-        self._kept = kept
+        self._download = kept / DOWNLOAD_DIRECTORY
         self._is_interactive = is_interactive
         self._part = 0
 
         self._product, version = name_release(file.name)
         self._release = f"{self._product}@{version}"
-        self.bundle = kept / f"{self._release}.quorumseal.json"
+        self.bundle = self._download / f"{self._release}.quorumseal.json"
         self._trust_file = kept / "keys/trust.json"
         self.proof = ["--bundle", str(self.bundle), "--trust", str(self._trust_file), "--allow-demo"]
         self.review_page = kept / "review.html"
@@ -189,7 +191,7 @@ class Story:
         self._show_result("alice", "wait", release, "--timeout", "0", exit_code=ExitCode.WAITING)
 
         self._decide("bob", "gives the second approval from engineering", "approve", release)
-        computers.run("alice", "fetch", release, "--to", str(self._kept))
+        computers.run("alice", "fetch", release, "--to", str(self._download))
         self._trust_file.parent.mkdir()
         shutil.copy(computers.directory / "alice/agent-trust.json", self._trust_file)
 
@@ -273,10 +275,10 @@ class Story:
 
     def _fetch_threshold_signature(self) -> Path:
         """Wait for the first release's signatures, and return a directory with them and the public key."""
-        directory = self._kept / f"{self._release}.signatures"
+        directory = self._download / f"{self._release}.signatures"
         deadline = time.monotonic() + _MAX_WAIT_SECONDS
         while not directory.exists():
-            self._computers.run("alice", "fetch", self._release, "--to", str(self._kept))
+            self._computers.run("alice", "fetch", self._release, "--to", str(self._download))
             if time.monotonic() > deadline:
                 self._computers.fail("alice")
 

@@ -93,21 +93,16 @@ def test_without_a_terminal_or_other_programs_the_demo_releases_a_file_and_can_b
     team.finish(process)
     assert_no_process_is_left(process)
     left = {path.name for path in temporary.glob("*/*")}
-    assert left == {
-        "my-tool@2.1.quorumseal.json",
-        "my-tool@2.1.signatures",
-        "status.json",
-        "keys",
-        "review.html",
-        "audit-report.html",
-    }
+    assert left == {"download", "keys", "review.html", "audit-report.html"}
+    downloaded = {path.name for path in temporary.glob("*/download/*")}
+    assert downloaded == {"my-tool@2.1.quorumseal.json", "my-tool@2.1.signatures", "status.json"}
     for name, content in (("review.html", "postinstall"), ("audit-report.html", "Logins fail.")):
         (file,) = temporary.glob(f"*/{name}")
         assert str(file) in story
         assert content in file.read_text()
     assert "is my-tool 2.1" in team.run("elsewhere", verify).text
     team.run("elsewhere", verify.removesuffix("--allow-demo"), exit_code=3)
-    check_openssl_is_used_without_gpgv(next(temporary.glob("*/*.signatures")), team, monkeypatch)
+    check_openssl_is_used_without_gpgv(next(temporary.glob("*/download/*.signatures")), team, monkeypatch)
 
 
 def check_openssl_is_used_without_gpgv(

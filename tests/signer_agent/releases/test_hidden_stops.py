@@ -6,9 +6,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.kernel.statements import Request
 from quorumseal.release_key.policy_receipts import sign_receipt
-from quorumseal.rules.bundle_verification import verify_whole_release
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.notes import RequestNotes
 from signer_agent.release_key.signing_host import adopt_policy
@@ -21,20 +19,12 @@ from tests.harness.keys import secret
 from tests.harness.process_org import CommandResult
 from tests.harness.publishers import PYPI, with_targets
 from tests.release_key.harness import ReleaseKeyHarness, listing
+from tests.signer_agent.releases.stop_commands import APPROVE, VETO, WAIT, has_valid_bundle
 
 pytestmark = pytest.mark.slow
 
-VETO = "reject widget@1.0 --reason Malware. --yes"
-APPROVE = f"approve widget@1.0 {ARTIFACT} --yes"
-WAIT = "wait --confirmed --timeout 0"
 SERVER = witnessed_log("ci")
 """A log whose only witness is a machine."""
-
-
-def has_valid_bundle(org: InMemoryOrg, request: Request) -> bool:
-    return (
-        code_of(lambda: verify_whole_release(org.bundle(request), org.trust, status=None, at=org.now)) is None
-    )
 
 
 def renew_policy(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> CommandResult:
