@@ -5,15 +5,21 @@
 set -euo pipefail
 
 scratch=$(mktemp -d)
-refused=
+reported=
 
-# Exit code 65 promises that nothing changed. A tool that happens to exit with 65 must not make that promise.
+# These exit codes each make a promise to the publisher. A tool that happens to exit with one must not make it.
 finish() {
     local code=$?
     rm -rf "$scratch"
-    if [ "$code" = 65 ] && [ -z "$refused" ]; then exit 1; fi
+    if [[ $code =~ ^(65|66|67|75|76)$ && $code != "$reported" ]]; then exit 1; fi
 }
 trap finish EXIT
+
+exit_with() { # CODE MESSAGE: Exits with one of those codes on purpose. This does not work in a subshell.
+    echo "$2" >&2
+    reported=$1
+    exit "$1"
+}
 
 fail() { # MESSAGE...: Reports a failure after which the publisher tries again.
     echo "Failed: $*" >&2
@@ -21,9 +27,23 @@ fail() { # MESSAGE...: Reports a failure after which the publisher tries again.
 }
 
 refuse() { # MESSAGE...: Reports that a retry cannot help. Call this only before anything has changed.
-    echo "Refused: $* Nothing was changed." >&2
-    refused=yes
-    exit 65
+    exit_with 65 "Refused: $* Nothing was changed."
+}
+
+give_up() { # MESSAGE...: Reports that a retry cannot help, and that some files may be public.
+    exit_with 67 "Failed: $*"
+}
+
+submitted() { # MESSAGE...: Reports that the registry accepted every file, but does not serve them yet.
+    exit_with 75 "$*"
+}
+
+awaits_person() { # MESSAGE...: Reports that a person must act at the registry to deliver or withdraw the version.
+    exit_with 76 "$*"
+}
+
+absent() { # MESSAGE...: Reports that a withdrawal found no such version, and that no stage or relay is outstanding.
+    exit_with 66 "$*"
 }
 
 refuse_existing() { # WHAT DIFFERENCES: Refuses a version that the target already has with other content.
