@@ -8,7 +8,6 @@ One token can often upload several projects. The script therefore refuses a file
 version, so that the approvers of one product cannot be tricked into releasing another.
 """
 
-import hashlib
 import html
 import os
 import re
@@ -16,8 +15,11 @@ import sys
 import time
 import zipfile
 from argparse import ArgumentParser
+from base64 import b64encode
+from collections.abc import Collection
+from http import HTTPStatus
 from typing import Final, NoReturn
-from urllib.parse import unquote, urljoin, urlsplit
+from urllib.parse import urlsplit
 
 from quorumseal.system.libraries import install_command
 
@@ -29,17 +31,47 @@ try:
     from twine.package import PackageFile
     from twine.repository import Repository
     from twine.settings import Settings
+    from twine.utils import DEFAULT_REPOSITORY, TEST_REPOSITORY
+
+    from signer_agent.publisher.targets.python_index import Comparison, IndexReader, UnreadableIndexError
 except ModuleNotFoundError:
     sys.exit(f"Failed: twine is not installed. To add it, run: {install_command('twine')}")
 
-_TIMEOUT_SECONDS: Final = 60
-_WAITS_SECONDS: Final = (0, 1, 2, 5, 10, 30, 60, 60, 120)
-"""The pauses before looking for an uploaded file, which an index's cache can hide for a while."""
+# common.sh explains these exit codes.
+_FAILED: Final = 1
+_REFUSED: Final = 65
+_ABSENT: Final = 66
+_GAVE_UP: Final = 67
+_SUBMITTED: Final = 75
+_AWAITS_PERSON: Final = 76
+
+_WAITS_SECONDS: Final = (0, 1, 2)
+"""The pauses before looking for uploaded files. If a cache hides them longer, the publisher checks later."""
+_MAX_REASON_CHARS: Final = 300
+_FINAL_STATUSES: Final = (400, 413, 422)
+"""The HTTP statuses with which an index rejects the file itself."""
+_ALREADY_EXISTS: Final = re.compile("already exist|already been taken|updating asset")
+
+
+def _exit(code: int, message: str) -> NoReturn:
+    sys.stdout.flush()  # The publisher quotes the last lines, so twine's buffered lines must come first.
+    stream = sys.stderr if code else sys.stdout
+    stream.write(f"{message}\n")
+    sys.exit(code)
 
 
 def _refuse(reason: str) -> NoReturn:
-    sys.stderr.write(f"Refused: {reason} Nothing was changed.\n")
-    sys.exit(os.EX_DATAERR)
+    _exit(_REFUSED, f"Refused: {reason} Nothing was changed.")
+
+
+def _fail(reason: str, public: Collection[str], *, is_final: bool) -> NoReturn:
+    """End a delivery after which the index has the approved files that ``public`` names."""
+    if public:
+        code = _GAVE_UP if is_final else _FAILED
+        _exit(code, f"Failed: {reason}\nThese files are already public: {', '.join(sorted(public))}.")
+    if is_final:
+        _refuse(reason)
+    _exit(_FAILED, f"Failed: {reason}\nThe index has not confirmed any file of this release.")
 
 
 def _read_package(path: str, project: str, version: str) -> PackageFile:
@@ -69,90 +101,188 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
     return package
 
 
-def _fetch(repository: Repository, url: str, *, allow_redirects: bool) -> requests.Response:
-    """Start a download. The token goes only to the upload server, because an index can link to any host."""
-    session = repository.session
-    if urlsplit(url)[:2] != urlsplit(repository.url)[:2]:
-        session = requests.Session()
-        session.verify = repository.session.verify
-
-    headers = {"Accept": "text/html, */*;q=0.1"}
-    response = session.get(
-        url, headers=headers, timeout=_TIMEOUT_SECONDS, allow_redirects=allow_redirects, stream=True
-    )
-    if response.status_code != requests.codes.not_found:
-        response.raise_for_status()
-    return response
+def _index_for(upload_url: str) -> str:
+    """PyPI accepts uploads at upload.HOST/legacy/ and serves HOST/simple/. Most others append simple/."""
+    site = re.sub(r"//(?:upload\.)?([^/]+)/legacy$", r"//\1", upload_url.rstrip("/"))
+    return f"{site}/simple"
 
 
-def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[str]:
-    """Download every file of this name that a project's page links to, and return their SHA-256 hashes."""
-    # A private index may redirect an unknown project to a public index, whose files prove nothing.
-    listing = _fetch(repository, page, allow_redirects=False)
-
-    hashes = set()
-    for link in re.findall(r"""href=["']([^"'#]+)""", listing.text):
-        url = urljoin(page, html.unescape(link))
-        if listing.status_code == requests.codes.ok and unquote(urlsplit(url).path).endswith(f"/{name}"):
-            hashes.add(_fetch_sha256(repository, url))
-    return hashes
+def _normalize_url(url: str) -> str:
+    """Return a URL without any login, in a form that can be compared and printed."""
+    parts = urlsplit(url)
+    default_port = ":443" if parts.scheme == "https" else ":80"
+    server = parts.netloc.rpartition("@")[2].lower().removesuffix(default_port)
+    return f"{parts.scheme}://{server}{parts.path.rstrip('/')}"
 
 
-def _fetch_sha256(repository: Repository, url: str) -> str:
-    download = _fetch(repository, url, allow_redirects=True)
-    download.raise_for_status()
+def _check_location(index: IndexReader) -> None:
+    """Refuse, before any request, unless the approvers were told about this project and index."""
+    location = os.environ.get("QUORUMSEAL_LOCATION", "")
+    package, _, url = location.partition(" ")
+    approved = _normalize_url(url)
 
-    digest = hashlib.sha256()
-    for chunk in download.iter_content(1 << 20):
-        digest.update(chunk)
-    return digest.hexdigest()
+    # twine falls back on a public index, which would get a private package and its token.
+    for built_in in (DEFAULT_REPOSITORY, TEST_REPOSITORY):
+        is_used = index.repository and urlsplit(index.repository.url).hostname == urlsplit(built_in).hostname
+        if is_used and approved != _index_for(built_in):
+            _refuse(
+                "twine would upload to a public index that the policy does not name. For a private index, "
+                "set repository in ~/.pypirc. For the public one, set the target's location to "
+                f'"pypi:{index.project} {_index_for(built_in)}".'
+            )
 
-
-def _wait_until_served(repository: Repository, page: str, name: str) -> set[str]:
-    """Return the hashes of the files of this name once the index serves any, or none if it never does."""
-    for seconds in _WAITS_SECONDS:
-        time.sleep(seconds)
-        if served := _fetch_served_hashes(repository, page, name):
-            return served
-    return set()
-
-
-def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> None:
-    """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
-    missing = list[PackageFile]()
-    differing = ""
-    for package in packages:
-        served = _fetch_served_hashes(repository, page, package.basefilename)
-        if other := served - {package.sha2_digest}:
-            differing += f"  {package.basefilename} has other bytes, with the SHA-256 {min(other)}.\n"
-        if not served:
-            missing.append(package)
-
-    if differing:
+    used = f"pypi:{index.project} {_normalize_url(index.url)}"
+    if location and used != f"{canonicalize_name(package)} {approved}":
         _refuse(
-            f"The index already has this version, and it differs from the approved release:\n{differing}"
-            "Find out who put it there, and treat the token as stolen until you know. Then decide whether\n"
-            "to yank it. An index does not accept a file name twice, so release a new version."
+            f'The policy names "{location}", but the command would use "{used}". '
+            "Correct repository in ~/.pypirc, the command in agent.toml, or the policy."
         )
 
-    # Wheels go first, because installers would build from source while the index has only the sdist.
-    for package in sorted(missing, key=lambda package: package.filetype):
+
+def _quote_response(response: requests.Response, repository: Repository | None) -> str:
+    """Return the status and the index's reason. PyPI's proxy leaves the reason only in the body."""
+    try:
+        body = next(response.iter_content(1 << 14), b"").decode(errors="replace")
+    except requests.RequestException:
+        body = ""
+    text = html.unescape(re.sub(r"<(title|h1)>[^<]*|</?[A-Za-z!][^<>]*>", " ", body))
+    # PyPI starts with a general sentence about the status, which would crowd out the reason.
+    text = re.sub(r"The server could not comply[^.]*\.", "", text).strip() or response.reason
+
+    # An error page can repeat the request, and the publisher shows this text to others.
+    if repository and isinstance(repository.session.auth, tuple):
+        username, password = repository.session.auth
+        for secret in (b64encode(f"{username}:{password}".encode()).decode(), password):
+            if secret:
+                text = text.replace(secret, "***")
+
+    reason = " ".join(text.split())
+    return f"{response.status_code} {reason[:_MAX_REASON_CHARS]!a}"
+
+
+def _advise(response: requests.Response) -> str:
+    if response.is_redirect:
+        return "It redirects uploads, so check repository in ~/.pypirc, including its last slash."
+    if response.status_code in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
+        return "Check the token in ~/.pypirc."
+    return "A retry is safe."
+
+
+def _describe_error(error: requests.RequestException | UnreadableIndexError, index: IndexReader) -> str:
+    if isinstance(error, UnreadableIndexError):
+        return str(error)
+    # The text of a network error can contain a URL with a password.
+    if error.response is None:
+        return f"The index cannot be reached ({type(error).__name__}). A retry is safe."
+
+    answer = _quote_response(error.response, index.repository)
+    advice = _advise(error.response) if index.repository else "Check that the publisher can read it."
+    return f"The index responded with {answer}. {advice}"
+
+
+def _describe_differences(comparison: Comparison) -> str:
+    lines = "".join(f"  {difference}\n" for difference in comparison.differences)
+    return (
+        f"The index has this version, and it differs from the approved release:\n{lines}"
+        "Treat the token as stolen until you know who put it there. "
+        "Delete the version at the index, and release a new version."
+    )
+
+
+def _upload(repository: Repository, package: PackageFile, public: Collection[str]) -> None:
+    """Upload one file, or exit with the cause."""
+    name = package.basefilename
+    try:
         response = repository.upload(package)
-        response.raise_for_status()
-        served = _wait_until_served(repository, page, package.basefilename)
-        if served != {package.sha2_digest}:
-            sys.exit(f"Failed: The index does not serve {package.basefilename} as it was uploaded.")
+    except requests.RequestException as error:
+        reason = f"The upload of {name} was interrupted ({type(error).__name__}). A retry is safe."
+        _fail(reason, public, is_final=False)
+    if HTTPStatus.OK <= response.status_code < HTTPStatus.MULTIPLE_CHOICES:
+        return
+
+    answer = _quote_response(response, repository)
+    # An existing file can be an earlier attempt's upload that a cache still hides. A retry compares it.
+    is_final = response.status_code in _FINAL_STATUSES and not _ALREADY_EXISTS.search(answer)
+    if is_final:
+        release = f"{os.environ['QUORUMSEAL_PRODUCT']}@{package.version}"
+        advice = f'Release a new version, or have the index allow it and run "quorumseal publish {release}".'
+    else:
+        advice = _advise(response)
+    _fail(f"The index did not accept {name}: {answer}.\n{advice}", public, is_final=is_final)
+
+
+def _deliver(repository: Repository, index: IndexReader, packages: list[PackageFile]) -> NoReturn:
+    """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
+    comparison = index.compare(packages)
+    public = set(comparison.served)
+    if comparison.differences:
+        _fail(_describe_differences(comparison), public, is_final=True)
+
+    # Wheels go first, because installers would build from source while the index has only the sdist.
+    for package in sorted(packages, key=lambda package: package.filetype):
+        if package.basefilename not in public:
+            _upload(repository, package, public)
+            public.add(package.basefilename)
+
+    for seconds in _WAITS_SECONDS:
+        if comparison.is_complete or comparison.differences:
+            break
+        time.sleep(seconds)
+        try:
+            comparison = index.compare(packages)
+        except (requests.RequestException, UnreadableIndexError) as error:
+            cause = _describe_error(error, index)
+            _exit(_SUBMITTED, f"Every file was uploaded, but could not be compared yet. {cause}")
+    _report_delivery(index, comparison)
+
+
+def _report_delivery(index: IndexReader, comparison: Comparison) -> NoReturn:
+    release = f"{index.project} {index.version}"
+    if comparison.differences:
+        _exit(_GAVE_UP, f"Failed: {_describe_differences(comparison)}")
+    if not comparison.is_complete:
+        _exit(_SUBMITTED, f"The index does not serve all of {release} yet.")
+    if comparison.is_yanked:
+        _exit(_AWAITS_PERSON, f"{release} is yanked. An owner must undo that on the index's website.")
+    _exit(0, f"The index serves {release} with the approved bytes.")
+
+
+def _report_withdrawal(index: IndexReader) -> NoReturn:
+    """Report whether a person has yanked or deleted the version, which a token cannot do."""
+    release = f"{index.project} {index.version}"
+    files = index.fetch_files()
+    if not files:
+        _exit(_ABSENT, f"The index does not have {release}.")
+    if all(file.is_yanked for file in files):
+        _exit(0, f"The index shows {release} as yanked.")
+    _exit(_AWAITS_PERSON, f"The index still serves {release}. An owner must yank or delete it there.")
+
+
+def _read_pypirc(section: str) -> Repository:
+    try:
+        settings = Settings(repository_name=section, non_interactive=True, disable_progress_bar=True)
+        return settings.create_repository()
+    except TwineException as error:
+        _exit(_FAILED, f"Failed: Check the [{section}] section of ~/.pypirc. twine says: {error}")
 
 
 def main() -> None:
-    """Check the files in ``sys.argv``, and upload them."""
+    """Check the files in ``sys.argv`` and upload them, or only look at the index."""
     parser = ArgumentParser(prog="quorumseal-target pypi", allow_abbrev=False)
     parser.add_argument("--repository", default="pypi", help="the section of ~/.pypirc (default: pypi)")
-    parser.add_argument("--index", help="the URL that pip reads, if it is not the upload URL plus simple/")
-    parser.add_argument("--check", action="store_true", help="check the files without uploading them")
+    source = parser.add_mutually_exclusive_group()
+    source.add_argument("--index", help="the URL that pip reads, if it is not the upload URL plus simple/")
+    source.add_argument("--read-only", metavar="URL", help="only look at this index, without ~/.pypirc")
+    action = parser.add_mutually_exclusive_group()
+    action.add_argument("--check", action="store_true", help="check the files without uploading them")
+    action.add_argument(
+        "--withdraw", action="store_true", help="report whether the version is yanked or gone"
+    )
     parser.add_argument("project", type=canonicalize_name)
-    parser.add_argument("files", nargs="+")
+    parser.add_argument("files", nargs="*")
     options = parser.parse_intermixed_args()
+    if not options.files and not options.withdraw:
+        parser.error("the following arguments are required: files")
 
     version = os.environ["QUORUMSEAL_VERSION"]
     packages = [_read_package(path, options.project, version) for path in options.files]
@@ -161,26 +291,23 @@ def main() -> None:
     if options.check:
         return
 
-    # The messages omit the text of network errors, because that text can contain a URL with a password.
-    try:
-        settings = Settings(
-            repository_name=options.repository, non_interactive=True, disable_progress_bar=True
-        )
-        repository = settings.create_repository()
-        # PyPI accepts uploads at upload.HOST/legacy/ and serves HOST/simple/. Most others append simple/.
-        site = re.sub(r"//(?:upload\.)?([^/]+)/legacy$", r"//\1", repository.url.rstrip("/"))
-        index = options.index or f"{site}/simple"
-        page = f"{index.rstrip('/')}/{options.project}/"
-        _deliver(repository, page, packages)
-    except TwineException as error:
-        sys.exit(f"Failed: Check the [{options.repository}] section of ~/.pypirc. twine says: {error}")
-    except requests.RequestException as error:
-        if error.response is None:
-            sys.exit(f"Failed: The index cannot be reached ({type(error).__name__}). A retry is safe.")
-        answer = f"{error.response.status_code} {error.response.reason!a}"
-        sys.exit(f"Failed: The index responded with {answer}. For 401 or 403, check the token in ~/.pypirc.")
+    if options.read_only is None:
+        repository = _read_pypirc(options.repository)
+        url = options.index or _index_for(repository.url)
+    else:
+        repository = None
+        url = options.read_only
+    index = IndexReader(url.rstrip("/"), options.project, version, repository)
+    _check_location(index)
 
-    sys.stdout.write(f"The index serves {options.project} {version} with the approved bytes.\n")
+    try:
+        if options.withdraw:
+            _report_withdrawal(index)
+        if repository is None or os.environ.get("QUORUMSEAL_CHECK"):
+            _report_delivery(index, index.compare(packages))
+        _deliver(repository, index, packages)
+    except (requests.RequestException, UnreadableIndexError) as error:
+        _exit(_FAILED, f"Failed: {_describe_error(error, index)} This attempt uploaded nothing.")
 
 
 if __name__ == "__main__":

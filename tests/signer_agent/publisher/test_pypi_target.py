@@ -118,8 +118,8 @@ def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(
 
     with serving(answer) as place:
         result = run_target(tmp_path, "pypi", "--index", f"http://{place}/simple/", "widget", wheel)
-    assert result.exit == 1, result.text
-    assert "does not serve" in result.err, result.text
+    assert result.exit == 67, result.text
+    assert "has other bytes" in result.err, result.text
     assert "Authorization" not in "".join(requests)
 
 

@@ -1,0 +1,226 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads what a Python package index serves for one version, and compares it with the approved files.
+
+Equal files are not enough. PyPI stores a version's requirements apart from its files, and does not compare
+the two, so a thief with a token can make them differ (manifest confusion). Installers obey the stored ones.
+"""
+
+import hashlib
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from html.parser import HTMLParser
+from http import HTTPStatus
+from typing import Final
+from urllib.parse import unquote, urljoin, urlsplit
+
+import requests
+from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_version, parse_sdist_filename, parse_wheel_filename
+from twine.package import PackageFile
+from twine.repository import Repository
+
+_TIMEOUT_SECONDS: Final = 60
+_MAX_REDIRECTS: Final = 5
+_MAX_QUOTED_CHARS: Final = 200
+
+
+class UnreadableIndexError(Exception):
+    """The index responded, but the response does not show what it serves. The argument is a sentence."""
+
+
+@dataclass(frozen=True)
+class ListedFile:
+    """A link on a project's page."""
+
+    name: str
+    url: str
+    is_yanked: bool
+    requires_python: str
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """How an index compares with the approved files."""
+
+    served: frozenset[str]
+    """The names of the files that it serves with the approved bytes."""
+    differences: tuple[str, ...]
+    is_complete: bool
+    """Whether every file could be compared, and also the version's requirements if the index stores them."""
+    is_yanked: bool
+
+
+class _ProjectPage(HTMLParser):
+    """Collects the links (PEP 503) and the meta tags (PEP 629 and PEP 792) of a project's page."""
+
+    def __init__(self, url: str) -> None:
+        super().__init__()
+        self._url = url
+        self.files: list[ListedFile] = []
+        self.meta: dict[str | None, str | None] = {}
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        attributes = dict(attrs)
+        if tag == "meta":
+            self.meta[attributes.get("name")] = attributes.get("content")
+        if tag == "a" and attributes.get("href"):
+            url = urljoin(self._url, attributes["href"])
+            name = unquote(urlsplit(url).path).rpartition("/")[2]
+            requires_python = attributes.get("data-requires-python") or ""
+            self.files.append(ListedFile(name, url, "data-yanked" in attributes, requires_python))
+
+
+@dataclass(frozen=True)
+class IndexReader:
+    """Reads one version at the simple index ``url``, with the settings of the upload server if it has one."""
+
+    url: str
+    project: str
+    version: str
+    repository: Repository | None
+
+    def compare(self, packages: Sequence[PackageFile]) -> Comparison:
+        """Download every file that has an approved file's name, and the version's stored requirements."""
+        approved = {package.basefilename: package.sha2_digest for package in packages}
+        _, page = self._fetch_page()
+        listed = [file for file in page.files if file.name in approved]
+
+        served = set()
+        differences = []
+        for file in listed:
+            sha256 = self._fetch_sha256(file.url)
+            if sha256 == approved[file.name]:
+                served.add(file.name)
+            else:
+                differences.append(f"{file.name} has other bytes, with the SHA-256 {sha256}.")
+            differences += _compare_python(file.requires_python, packages)
+        is_complete = served == set(approved)
+
+        release = self._fetch_json_page(f"{self.project}/{self.version}")
+        if release is not None:
+            differences += _compare_requirements(release, packages)
+        elif is_complete:
+            # PyPI has that page for every version, but its cache can show the files first.
+            project = self._fetch_json_page(self.project)
+            is_complete = project is None or "X-PyPI-Last-Serial" not in project.headers
+
+        is_yanked = any(file.is_yanked for file in listed)
+        return Comparison(frozenset(served), tuple(sorted(set(differences))), is_complete, is_yanked)
+
+    def fetch_files(self) -> list[ListedFile]:
+        """Return all files of the version. The list is empty only if the index shows that there are none."""
+        status, page = self._fetch_page()
+        if page.meta.get("pypi:project-status") == "quarantined":
+            raise UnreadableIndexError("The index has quarantined the project, which only hides its files.")
+
+        # A wrong URL, a redirect, and a login page list no files either.
+        if status == HTTPStatus.NOT_FOUND:
+            is_index = self._fetch(f"{self.url}/").status_code == HTTPStatus.OK
+        else:
+            has_packages = any(_find_version(file.name) for file in page.files)
+            is_index = has_packages or "pypi:repository-version" in page.meta
+        if not is_index:
+            raise UnreadableIndexError(
+                f"The index responded with {status}, and not with a list of files. Check its URL."
+            )
+
+        version = canonicalize_version(self.version)
+        return [file for file in page.files if _find_version(file.name) == version]
+
+    def _fetch(self, url: str, *, allow_redirects: bool = False) -> requests.Response:
+        """Start a download. The token goes only to the upload server, because a link can name any host."""
+        session = requests.Session()
+        if self.repository:
+            session.verify = self.repository.session.verify
+            if _is_same_server(url, self.repository.url):
+                session = self.repository.session
+
+        headers = {"Accept": "text/html, */*;q=0.1"}
+        return session.get(
+            url, headers=headers, timeout=_TIMEOUT_SECONDS, allow_redirects=allow_redirects, stream=True
+        )
+
+    def _fetch_page(self) -> tuple[int, _ProjectPage]:
+        # A private index may redirect an unknown project to a public index, whose files prove nothing.
+        url = f"{self.url}/{self.project}/"
+        response = self._fetch(url)
+        page = _ProjectPage(url)
+        if response.status_code == HTTPStatus.OK:
+            try:
+                page.feed(response.text)
+            except (ValueError, AssertionError):
+                raise UnreadableIndexError("The project's page at the index is malformed.") from None
+        elif response.status_code != HTTPStatus.NOT_FOUND:
+            response.raise_for_status()
+        return response.status_code, page
+
+    def _fetch_sha256(self, url: str) -> str:
+        download = self._fetch(url, allow_redirects=True)
+        download.raise_for_status()
+
+        digest = hashlib.sha256()
+        for chunk in download.iter_content(1 << 20):
+            digest.update(chunk)
+        return digest.hexdigest()
+
+    def _fetch_json_page(self, path: str) -> requests.Response | None:
+        """Return a page of PyPI's JSON API if it exists. Most other indexes do not have that API."""
+        url = urljoin(self.url, f"pypi/{path}/json")
+        for _ in range(_MAX_REDIRECTS):
+            response = self._fetch(url)
+            if response.next is None:
+                break
+            url = response.next.url or ""
+            if not _is_same_server(url, self.url):
+                return None
+        else:
+            raise requests.TooManyRedirects
+
+        status = response.status_code
+        if status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            response.raise_for_status()
+        if status == HTTPStatus.OK and "json" in response.headers.get("Content-Type", ""):
+            return response
+        return None
+
+
+def _is_same_server(url: str, other: str) -> bool:
+    return urlsplit(url)[:2] == urlsplit(other)[:2]
+
+
+def _find_version(file_name: str) -> str | None:
+    try:
+        if file_name.endswith(".whl"):
+            return canonicalize_version(parse_wheel_filename(file_name)[1])
+        return canonicalize_version(parse_sdist_filename(file_name)[1])
+    except ValueError:
+        return None
+
+
+def _compare_requirements(release: requests.Response, packages: Sequence[PackageFile]) -> list[str]:
+    """Describe stored requirements that no approved file has. If none are stored, installers read a file."""
+    try:
+        info = release.json()["info"]
+        differences = _compare_python(info.get("requires_python") or "", packages)
+        stored = {Requirement(text) for text in info.get("requires_dist") or ()}
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        raise UnreadableIndexError("The version's requirements at the index are malformed.") from None
+
+    mismatches = []
+    for package in packages:
+        approved = {Requirement(text) for text in package.metadata.get("requires_dist", ())}
+        mismatches.append(stored ^ approved)
+    if stored and all(mismatches):
+        names = ", ".join(sorted(str(requirement) for requirement in min(mismatches, key=len)))
+        differences.append(f"The index adds or omits the dependencies {names[:_MAX_QUOTED_CHARS]!a}.")
+    return differences
+
+
+def _compare_python(stored: str, packages: Sequence[PackageFile]) -> list[str]:
+    approved = [SpecifierSet(package.metadata.get("requires_python", "")) for package in packages]
+    with suppress(ValueError):
+        if not stored or SpecifierSet(stored) in approved:
+            return []
+    return [f"The index says that the version requires Python {stored[:_MAX_QUOTED_CHARS]!a}."]
