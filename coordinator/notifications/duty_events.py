@@ -28,6 +28,7 @@ _ANNOUNCED_SEPARATELY: Final = (
     PendingAction.VETO,
     PendingAction.WITNESS,
     PendingAction.REPORT,
+    PendingAction.WITHDRAW,
 )
 """These steps have messages of their own, with deadlines, reminders, or links for phones."""
 _DELAYS: Final = {
@@ -52,8 +53,9 @@ class Duty(Frozen):
     @property
     def identity(self) -> str:
         """A text that changes only if the recipient has to be told again."""
-        holders = " ".join(holder.name for holder in self.step.holders)
-        return f"{self.recipient} {self.step.action} {self.step.request} {holders} {self.command}"
+        holders = [holder.name for holder in self.step.holders]
+        places = " ".join([*holders, *self.step.targets])
+        return f"{self.recipient} {self.step.action} {self.step.request} {places} {self.command}"
 
     @property
     def delay(self) -> timedelta:

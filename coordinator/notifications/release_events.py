@@ -34,14 +34,14 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.vetoes import late_vetoes
-from quorumseal.rules.delivery import DeliveryReason, DeliveryState
+from quorumseal.rules.delivery import NOT_YET_SERVED, DeliveryReason, DeliveryState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.termination import with_signed_end
 from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
 from quorumseal.statements.notes import GoAhead, Unreadable
 from quorumseal.statements.policy_settings import threshold_keys_of
 from quorumseal.terminal.delivery_text import delivery_line
-from quorumseal.terminal.duty_text import command_text
+from quorumseal.terminal.duty_text import command_text, situation_text
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, lapse_text, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
@@ -56,6 +56,8 @@ _STATUS_ADVICE: Final = "To inform your users, publish the updated status.json."
 _UNSETTLED: Final = (
     DeliveryState.PENDING,
     DeliveryState.DELIVERING,
+    DeliveryState.SUBMITTED,
+    DeliveryState.STAGED,
     DeliveryState.FAILED,
     DeliveryState.PAUSED,
     DeliveryState.WITHDRAWING,
@@ -127,6 +129,7 @@ class ReleaseEvents:
         yield from self._draw_requests()
         yield from self._draw_reports_due()
         yield from self._draw_deliveries()
+        yield from self._draw_delivery_reminders()
 
     def _draw_verdict(self) -> Iterator[Notification]:
         verdict = self._record.verdict
@@ -343,9 +346,15 @@ class ReleaseEvents:
             elif delivery.state is DeliveryState.REFUSED:
                 kind = "delivery-refused"
                 subject = f"Delivery to {target} refused: {name}"
-            elif delivery.reason is DeliveryReason.ATTEMPTS:
+            elif delivery.reason in (DeliveryReason.ATTEMPTS, DeliveryReason.FINAL_FAILURE):
                 kind = "delivery-failed"
                 subject = f"Delivery to {target} failed: {name}"
+                at = record.as_of
+            elif delivery.state in NOT_YET_SERVED and delivery.reason:
+                # People may have been asked to approve this upload at the registry.
+                kind = "delivery-stopped"
+                subject = f"Do not let {target} publish {name}"
+                to = everybody(self._state)
                 at = record.as_of
             elif delivery.state is DeliveryState.NOT_WITHDRAWN:
                 kind = "not-withdrawn"
@@ -361,6 +370,19 @@ class ReleaseEvents:
             if advice:
                 notice = replace(notice, paragraphs=(*notice.paragraphs, advice))
             yield replace(notice, about=about, to=to)
+
+    def _draw_delivery_reminders(self) -> Iterator[Notification]:
+        """Remind people once a day of an upload that is waiting for them at a registry."""
+        submitted_at = {delivery.target: delivery.at for delivery in self._record.deliveries}
+        for step in self._steps(PendingAction.FINISH_DELIVERY):
+            (target,) = step.targets
+            days = (self._record.as_of - submitted_at[target]).days
+            if days > 0:
+                at = submitted_at[target] + timedelta(days=days)
+                subject = f"Still not served by {target}: {self._name}"
+                line = situation_text(step, self._record, Viewer())
+                notice = self._status_notice("delivery-reminder", subject, at=at, line=line)
+                yield replace(notice, about=f"{target} {at}", to=frozenset(step.signers))
 
     def _draw_reports_due(self) -> Iterator[Notification]:
         settings = self._state.settings

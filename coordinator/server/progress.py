@@ -41,7 +41,7 @@ _MAX_COMMITS: Final = 1000
 _ENDED: Final = (DeliveryState.DELIVERED, DeliveryState.SKIPPED, DeliveryState.WITHDRAWN, *STILL_AT_TARGET)
 _INTENDED: Final = (DeliveryReason.MANUAL, DeliveryReason.HELD, DeliveryReason.DEMO)
 _WITHDRAWAL_NOTICE: Final = timedelta(days=7)
-"""The warning must end by itself, because the log does not record a withdrawal by hand."""
+"""The warning must end by itself, because a target without a withdraw command is never checked."""
 _MAX_REVOCATIONS: Final = 100
 
 

@@ -19,6 +19,10 @@ class PendingAction(StrEnum):
     """Users have the bundle of an emergency, which expires although the release is ratified."""
     ATTEND_HOLDER = "attend-holder"
     """A key share holder needs its operator, for example to accept a policy."""
+    FINISH_DELIVERY = "finish-delivery"
+    """A submitted upload needs a person's approval at the registry, or has not appeared in time."""
+    WITHDRAW = "withdraw"
+    """A person must remove a revoked release from a target, because the publisher could not."""
     PUBLISH = "publish"
     REQUEST_AGAIN = "request-again"
     """An approved release needs new approvals, because it is invalid or the release key refuses it."""
@@ -60,7 +64,7 @@ class NextStep(Frozen, kw_only=False):
     holders: Hidden[tuple[AwaitedHolder, ...]] = ()
     """For ``ATTEND_HOLDER``, what the coordinator reports about each holder."""
     targets: Hidden[tuple[str, ...]] = ()
-    """For ``REPLACE_BUNDLE``, the targets to which the emergency was delivered."""
+    """For ``REPLACE_BUNDLE``, ``FINISH_DELIVERY``, and ``WITHDRAW``, the targets at which to act."""
     is_bundle_void: Hidden[bool] = False
     """For ``REQUEST_AGAIN``, whether the published bundle depends on a revoked key."""
 

@@ -32,6 +32,7 @@ def find_unfinished_versions(state: LogState, history: LogHistory, *, at: dateti
     for product in sorted(products_of(state.policy)):
         requests += _find_emergencies(product, history, at)
         requests += _find_undelivered(product, state, history, at)
+        requests += _find_not_withdrawn(product, history, at)
     requests += _find_vetoed(history)
     requests += _find_affected_by_revoked_keys(state, history)
 
@@ -64,6 +65,16 @@ def _find_undelivered(product: str, state: LogState, history: LogHistory, at: da
         delivered = {receipt.target for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED}
         if not targets <= delivered:
             yield approved_request(history, commit)
+
+
+def _find_not_withdrawn(product: str, history: LogHistory, at: datetime) -> Iterator[Request]:
+    for stop in _recent(find_backward(history, index_keys.revocations(product)), MAX_REQUEST_AGE, at):
+        version = approved_request(history, stop).version
+        for commit in history.find(index_keys.released(product, version)):
+            declarations = _declarations(commit, history)
+            receipts = (declaration for declaration in declarations if isinstance(declaration, Receipt))
+            if any(receipt.outcome is DeliveryOutcome.NOT_WITHDRAWN for receipt in receipts):
+                yield approved_request(history, commit)
 
 
 def _find_vetoed(history: LogHistory) -> Iterator[Request]:

@@ -9,7 +9,7 @@ from typing import Final
 
 from quorumseal.record.release_record import DeliveryRecord, ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.rules.delivery import REASONS, DeliveryReason, DeliveryState
+from quorumseal.rules.delivery import NOT_YET_SERVED, REASONS, DeliveryReason, DeliveryState
 from quorumseal.terminal.times import time_text
 
 # fmt: off
@@ -24,6 +24,10 @@ _TEXTS: Final = {
                                   '{who} is waiting for "quorumseal publish", because {reason}'),
     DeliveryState.FAILED: (Severity.WARNING, "retrying delivery",
                            "{who} will try again, because the last attempt did not succeed"),
+    DeliveryState.STAGED: (Severity.WAITING, "staged at the registry",
+                           "{who} reports that it is submitted, and needs approval at the registry"),
+    DeliveryState.SUBMITTED: (Severity.WAITING, "submitted, not served yet",
+                              "{who} submitted it on {at}, and has not seen it served yet"),
     DeliveryState.PAUSED: (Severity.FACT, "delivery paused", "{who} cannot deliver it now, because {reason}"),
     DeliveryState.PENDING: (Severity.WAITING, "delivery pending", "{who} has not reported an attempt yet"),
     DeliveryState.DELIVERING: (Severity.WAITING, "delivery pending", "{who} reports that it has started"),
@@ -33,18 +37,34 @@ _TEXTS: Final = {
 }
 """The severity, summary for lists, and description of each state, with the most urgent state first."""
 # fmt: on
+_INCOMPLETE: Final = (
+    DeliveryState.PENDING,
+    DeliveryState.FAILED,
+    DeliveryState.REFUSED,
+    DeliveryState.NEEDS_PUBLISH,
+    DeliveryState.PAUSED,
+    DeliveryState.SKIPPED,
+)
+"""The states whose descriptions alone would suggest that the target has nothing."""
 
 
 def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     """Return the severity of a delivery, and a clause such as ``publisher will try again``."""
     severity, _, template = _TEXTS[delivery.state]
-    if delivery.reason is DeliveryReason.ATTEMPTS:
+    if delivery.reason in (DeliveryReason.ATTEMPTS, DeliveryReason.FINAL_FAILURE):
         severity = Severity.WARNING
+    elif delivery.state in NOT_YET_SERVED and delivery.reason:
+        severity = Severity.WARNING
+        template = "{who} has already submitted it, but {reason}, so do not let the registry publish it"
+    elif delivery.state is DeliveryState.PENDING and delivery.may_be_public:
+        template = "{who} has not reported a new attempt yet"
 
     reason = REASONS[delivery.reason][1] if delivery.reason else ""
     text = template.format(who=delivery.publisher, reason=reason, at=time_text(delivery.at))
     if delivery.state is DeliveryState.PENDING and reason:
         text += f", because {reason}"
+    if delivery.may_be_public and delivery.state in _INCOMPLETE:
+        text += "; some files may be public"
     return severity, text
 
 

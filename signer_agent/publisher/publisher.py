@@ -4,13 +4,17 @@
 ``quorumseal.rules.delivery`` decides what is due, and ``delivery_attempt`` does it. Each target has one
 worker, which makes one attempt at a time, so a registry that hangs delays no other target. A worker keeps no
 state on disk. After a restart, the receipts in the log and in the agent's outbox say what is left to do.
+
+A worker repeats two things until they have a result: the check of a submitted upload, and a withdrawal. The
+delay between repeats doubles up to a limit. A repeat runs only while nothing else is due, and is stopped when
+something else becomes due, so it delays no other release.
 """
 
 import time
 from collections.abc import Callable
-from datetime import datetime
-from threading import Thread
-from typing import Final
+from datetime import datetime, timedelta
+from threading import Event, Thread
+from typing import Final, NamedTuple
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.platforms.support import check_unix
@@ -20,9 +24,16 @@ from quorumseal.replay.ceremony_state import approved_request, load_ceremony
 from quorumseal.replay.log_state import revocations_of
 from quorumseal.replay.log_store import find_backward
 from quorumseal.replay.receipts import MAX_REQUEST_AGE
-from quorumseal.rules.delivery import RETRY_DELAY, Delivery, DeliveryReason, DeliveryState, deliveries_of
+from quorumseal.rules.delivery import (
+    NOT_YET_SERVED,
+    RETRY_DELAY,
+    Delivery,
+    DeliveryReason,
+    DeliveryState,
+    deliveries_of,
+)
 from quorumseal.rules.release_validity import applicable_revocations
-from quorumseal.statements.notes import DeliveryOutcome, Receipt, Unreadable
+from quorumseal.statements.notes import Receipt, Unreadable
 from quorumseal.statements.policy_settings import Target
 from quorumseal.terminal.error_screen import draw_error
 from quorumseal.terminal.screen import Screen
@@ -31,6 +42,10 @@ from signer_agent.publisher.delivery_attempt import DeliveryAttempt
 from signer_agent.replica.errors import explain
 from signer_agent.signing.statements import now
 
+MIN_REPEAT_DELAY: Final = timedelta(seconds=5)
+MAX_REPEAT_DELAY: Final = timedelta(minutes=5)
+MAX_REPLACEMENT_WAIT: Final = timedelta(minutes=10)
+"""How long after a failed withdrawal other files for the same version wait for it to succeed."""
 _OUTAGE_PAUSE_SECONDS: Final = 5.0
 
 
@@ -74,6 +89,14 @@ def own_targets(agent: Agent) -> list[Target]:
     return [target for target in settings.targets if target.publisher == agent.settings.name]
 
 
+class _Backoff(NamedTuple):
+    """The end of the last attempt for a release, and the delay before a repeat."""
+
+    ended_at: datetime
+    delay: timedelta
+    was_withdrawal: bool
+
+
 class _Worker:
     """Tracks the releases that may still need work at one target, and runs one attempt at a time."""
 
@@ -81,6 +104,9 @@ class _Worker:
         self._open_agent = open_agent
         self._screen = screen
         self._thread = Thread()
+        self._stop_repeat: Event | None = None
+        """Stops the running attempt, if that attempt is a repeat."""
+        self._backoffs: dict[str, _Backoff] = {}
         self._waits: dict[str, str] = {}
         """The last report for each request whose image was waiting for key share holders."""
         self._unfinished: dict[str, float] = {}
@@ -93,6 +119,10 @@ class _Worker:
     def keep_working(self, agent: Agent, target: Target) -> bool:
         """Start an attempt if one is due and none is running, and return whether one is running now."""
         if self._thread.is_alive():
+            if self._stop_repeat:
+                waiting = self._find_due(agent, target)
+                if waiting and not self._is_repeat(waiting):
+                    self._stop_repeat.set()
             return True
 
         # The order matters. Once the outbox has no receipt, the refreshed replica has all of the receipts.
@@ -105,17 +135,20 @@ class _Worker:
         if delivery is None:
             return False
 
-        self._thread = Thread(target=self._attempt, args=(delivery,), name=target.name, daemon=True)
+        stop = Event()
+        self._stop_repeat = stop if self._is_repeat(delivery) else None
+        self._thread = Thread(target=self._attempt, args=(delivery, stop), name=target.name, daemon=True)
         self._thread.start()
         return True
 
     def _find_due(self, agent: Agent, target: Target) -> Delivery | None:
-        """Return a withdrawal that is due, or else the oldest delivery that is due."""
+        """Return what is due: a new withdrawal, or else the oldest delivery, or else a repeat."""
         self._track_new_releases(agent, target)
         can_withdraw = bool(agent.settings.publish[target.name].withdraw)
         at = now()
 
         due = list[tuple[Delivery, str]]()
+        repeats = list[Delivery]()
         being_withdrawn = set[str]()
         for request, paused_until in list(self._unfinished.items()):
             ceremony = load_ceremony(agent.history, request)
@@ -124,11 +157,17 @@ class _Worker:
                     continue
                 if delivery.request != request or _is_finished(delivery, can_withdraw=can_withdraw):
                     del self._unfinished[request]
+                    self._backoffs.pop(request, None)
                     continue
 
-                if delivery.is_revoked:
+                if _delays_replacement(delivery, at=at):
                     being_withdrawn.add(ceremony.release)
-                if _is_due(delivery, at=at) and paused_until <= time.monotonic():
+                if not _is_due(delivery, at=at) or time.monotonic() < paused_until:
+                    continue
+
+                if self._is_repeat(delivery):
+                    repeats.append(delivery)
+                else:
                     due.append((delivery, ceremony.release))
 
         for delivery, _ in due:
@@ -137,7 +176,37 @@ class _Worker:
 
         # A withdraw command knows only the version, so it would also remove files that replace revoked ones.
         others = [delivery for delivery, release in due if release not in being_withdrawn]
-        return min(others, key=self._place_in_line, default=None)
+        if others:
+            return min(others, key=self._place_in_line)
+        return self._choose_repeat(repeats, at=at)
+
+    def _choose_repeat(self, repeats: list[Delivery], *, at: datetime) -> Delivery | None:
+        """Return the repeat that has been due for the longest time, so that a slow one starves no other."""
+        chosen = None
+        earliest = at
+        for delivery in repeats:
+            backoff = self._backoffs.get(delivery.request)
+            due_at = backoff.ended_at + backoff.delay if backoff else delivery.at
+            if due_at <= earliest:
+                chosen = delivery
+                earliest = due_at
+        return chosen
+
+    def _is_repeat(self, delivery: Delivery) -> bool:
+        """Return whether the next attempt is a check, or a withdrawal that has been tried before."""
+        if not delivery.is_revoked:
+            return _needs_check(delivery)
+        if delivery.state is DeliveryState.NOT_WITHDRAWN:
+            return True
+        backoff = self._backoffs.get(delivery.request)
+        return backoff is not None and backoff.was_withdrawal
+
+    def _back_off(self, delivery: Delivery) -> None:
+        previous = self._backoffs.get(delivery.request)
+        delay = MIN_REPEAT_DELAY
+        if previous and self._is_repeat(delivery):
+            delay = min(2 * previous.delay, MAX_REPEAT_DELAY)
+        self._backoffs[delivery.request] = _Backoff(now(), delay, was_withdrawal=delivery.is_revoked)
 
     def _place_in_line(self, delivery: Delivery) -> float:
         # Releases that wait for holders take turns after the others, so that they cannot starve those.
@@ -175,18 +244,21 @@ class _Worker:
             if is_recent or applicable_revocations(request, revocations, at=at):
                 self._unfinished[request.digest] = 0
 
-    def _attempt(self, delivery: Delivery) -> None:
-        """Make an attempt. If it ends without a receipt, pause the release so that it cannot block others."""
+    def _attempt(self, delivery: Delivery, stop: Event) -> None:
+        """Make an attempt. If it ends with an error, pause the release so that it cannot block others."""
         pause = RETRY_DELAY.total_seconds()
         try:
             with self._open_agent() as agent:
-                attempt = DeliveryAttempt(agent, delivery, self._screen)
+                attempt = DeliveryAttempt(agent, delivery, self._screen, stop)
                 if delivery.is_revoked:
-                    attempt.withdraw()
+                    attempt.withdraw(is_repeat=self._is_repeat(delivery))
+                elif _needs_check(delivery):
+                    attempt.check()
                 elif delivery.state is DeliveryState.DELIVERING:
-                    attempt.finish(DeliveryOutcome.FAILED, "The last attempt was interrupted.")
+                    attempt.report_interruption()
                 else:
                     attempt.deliver()
+            self._back_off(delivery)
             pause = 0
         except QuorumsealError as error:
             if self._waits.get(delivery.request) != str(error):
@@ -199,11 +271,25 @@ class _Worker:
             self._unfinished[delivery.request] = time.monotonic() + pause
 
 
+def _needs_check(delivery: Delivery) -> bool:
+    """Return whether an upload is submitted, and nobody has asked for another upload."""
+    return delivery.state in NOT_YET_SERVED and delivery.due is None
+
+
+def _delays_replacement(delivery: Delivery, *, at: datetime) -> bool:
+    if delivery.state is DeliveryState.NOT_WITHDRAWN:
+        # The replacement ends the repeats, which an upload that has yet to appear still needs.
+        may_appear = delivery.hidden_until is not None and at < delivery.hidden_until
+        return may_appear or at < delivery.at + MAX_REPLACEMENT_WAIT
+    return delivery.is_revoked
+
+
 def _is_due(delivery: Delivery, *, at: datetime) -> bool:
     """Return whether an idle worker should attend to a delivery."""
     # No attempt is running, so a delivery that the log shows as running was interrupted.
-    due_at = delivery.at if delivery.state is DeliveryState.DELIVERING else delivery.due
-    return due_at is not None and due_at <= at
+    if delivery.state is DeliveryState.DELIVERING or _needs_check(delivery):
+        return delivery.at <= at
+    return delivery.due is not None and delivery.due <= at
 
 
 def _is_finished(delivery: Delivery, *, can_withdraw: bool) -> bool:

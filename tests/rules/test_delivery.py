@@ -388,21 +388,17 @@ def test_receipts_by_a_revoked_key_do_not_cancel_a_withdrawal(forged: str) -> No
     assert status(org, request) == "withdrawn"
 
 
-@pytest.mark.parametrize("result", ["withdrawn", "not-withdrawn"])
-def test_a_withdrawal_is_tried_three_times_even_after_30_days(result: str) -> None:
+def test_a_withdrawal_stays_due_until_it_succeeds_even_after_30_days() -> None:
     org = publishing_org()
     request = org.release()
     report(org, request, "started delivered")
     org.wait(100 * DAY)
     org.release(action="revoke")
-    for _ in range(2):
+    for _ in range(4):
         report(org, request, "not-withdrawn")
-        assert status(org, request) == "not-withdrawn"
-        org.wait(5 * MINUTE)
         assert status(org, request) == "not-withdrawn due"
-    report(org, request, result)
-    org.wait(HOUR)
-    assert status(org, request) == result
+    report(org, request, "withdrawn")
+    assert status(org, request) == "withdrawn"
 
 
 def test_a_version_that_is_released_with_other_files_has_two_deliveries() -> None:
@@ -599,7 +595,7 @@ def test_a_failed_withdrawal_counts_even_if_the_log_lost_the_delivery() -> None:
     request = org.release()
     org.release(action="revoke")
     report(org, request, "not-withdrawn")
-    assert status(org, request) == "not-withdrawn"
+    assert status(org, request) == "not-withdrawn due"
 
 
 def test_a_delivered_release_counts_as_revoked_from_its_revocation_until_its_withdrawal() -> None:

@@ -3589,7 +3589,8 @@ type ReleaseRecord_NextStep struct {
 	// for "wait", the list is empty.
 	Signers []string `protobuf:"bytes,1,rep,name=signers,proto3" json:"signers,omitempty"`
 	// From least to most urgent, one of "wait" (for the end of a hold), "report", "replace-bundle" (an emergency's
-	// bundle was delivered), "attend-holder" (a key share holder needs its operator), "publish", "request-again"
+	// bundle was delivered), "attend-holder" (a key share holder needs its operator), "finish-delivery" (an
+	// upload is waiting at a registry), "withdraw" (a person must remove a revoked release), "publish", "request-again"
 	// (an approved release needs new approvals), "repeat" (a request ended without a decision), "rerun-job",
 	// "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto", "decide", "escalate-again",
 	// "object-again" (an objection never reached the log), "revoke", or "hold".
@@ -3687,17 +3688,21 @@ type ReleaseRecord_Delivery struct {
 	Location *string `protobuf:"bytes,2,opt,name=location,proto3,oneof" json:"location,omitempty"`
 	// The machine signer that delivers to the target.
 	Publisher string `protobuf:"bytes,3,opt,name=publisher,proto3" json:"publisher,omitempty"`
-	// One of "pending", "delivering", "delivered", "failed" (the publisher will try again), "refused",
+	// One of "pending", "delivering", "submitted" (accepted, but not served yet), "staged" (submitted, and a person
+	// must approve it at the registry), "delivered", "failed" (the publisher will try again), "refused",
 	// "needs-publish", "paused", "skipped", "withdrawing", "withdrawn", or "not-withdrawn".
 	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	// Why the release has not been delivered. A pending delivery waits for its "veto-window" or "witness". A
 	// skipped one has "revoked", "too-old", "break-glass", "no-files", "new-target", or "called-off". A paused
 	// one has "vetoed" (after this approval), "held", "invalid", "blocked-key", "stop-requested",
 	// "policy-expired", "demo", or "file-names". One that needs a go-ahead has "refused", "attempts", "manual",
-	// "policy-changed", or "window".
+	// "final-failure", "policy-changed", or "window". A submitted or staged one has a reason only if it would
+	// otherwise be skipped or paused.
 	Reason *string `protobuf:"bytes,5,opt,name=reason,proto3,oneof" json:"reason,omitempty"`
 	// The date of the latest receipt, or the time of the approval if there is no receipt.
-	At            *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`
+	At *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`
+	// Whether any attempt so far may have put files at the target.
+	MayBePublic   bool `protobuf:"varint,7,opt,name=may_be_public,json=mayBePublic,proto3" json:"may_be_public,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3772,6 +3777,13 @@ func (x *ReleaseRecord_Delivery) GetAt() *timestamppb.Timestamp {
 		return x.At
 	}
 	return nil
+}
+
+func (x *ReleaseRecord_Delivery) GetMayBePublic() bool {
+	if x != nil {
+		return x.MayBePublic
+	}
+	return false
 }
 
 var File_quorumseal_api_v1_coordinator_proto protoreflect.FileDescriptor
@@ -3945,7 +3957,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"enrollment\x18\x01 \x01(\v2\x1b.quorumseal_api.v1.EnvelopeR\n" +
 	"enrollment\"$\n" +
 	"\x0eEnrollResponse\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xf6\x1a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x9a\x1b\n" +
 	"\rReleaseRecord\x12\x18\n" +
 	"\aproduct\x18\x01 \x01(\tR\aproduct\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12/\n" +
@@ -4056,14 +4068,15 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"needsFiles\x12\x18\n" +
 	"\aoptions\x18\x06 \x03(\tR\aoptionsB\n" +
 	"\n" +
-	"\b_request\x1a\xd8\x01\n" +
+	"\b_request\x1a\xfc\x01\n" +
 	"\bDelivery\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x1f\n" +
 	"\blocation\x18\x02 \x01(\tH\x00R\blocation\x88\x01\x01\x12\x1c\n" +
 	"\tpublisher\x18\x03 \x01(\tR\tpublisher\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x1b\n" +
 	"\x06reason\x18\x05 \x01(\tH\x01R\x06reason\x88\x01\x01\x12*\n" +
-	"\x02at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x02atB\v\n" +
+	"\x02at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\"\n" +
+	"\rmay_be_public\x18\a \x01(\bR\vmayBePublicB\v\n" +
 	"\t_locationB\t\n" +
 	"\a_reason2\xfb\x10\n" +
 	"\x12CoordinatorService\x12m\n" +

@@ -1837,7 +1837,8 @@ class ReleaseRecord(_message.Message):
         OPTIONS_FIELD_NUMBER: _builtins.int
         action: _builtins.str
         """From least to most urgent, one of "wait" (for the end of a hold), "report", "replace-bundle" (an emergency's
-        bundle was delivered), "attend-holder" (a key share holder needs its operator), "publish", "request-again"
+        bundle was delivered), "attend-holder" (a key share holder needs its operator), "finish-delivery" (an
+        upload is waiting at a registry), "withdraw" (a person must remove a revoked release), "publish", "request-again"
         (an approved release needs new approvals), "repeat" (a request ended without a decision), "rerun-job",
         "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto", "decide", "escalate-again",
         "object-again" (an objection never reached the log), "revoke", or "hold".
@@ -1888,6 +1889,7 @@ class ReleaseRecord(_message.Message):
         STATE_FIELD_NUMBER: _builtins.int
         REASON_FIELD_NUMBER: _builtins.int
         AT_FIELD_NUMBER: _builtins.int
+        MAY_BE_PUBLIC_FIELD_NUMBER: _builtins.int
         target: _builtins.str
         """The name of the target in the policy."""
         location: _builtins.str
@@ -1895,7 +1897,8 @@ class ReleaseRecord(_message.Message):
         publisher: _builtins.str
         """The machine signer that delivers to the target."""
         state: _builtins.str
-        """One of "pending", "delivering", "delivered", "failed" (the publisher will try again), "refused",
+        """One of "pending", "delivering", "submitted" (accepted, but not served yet), "staged" (submitted, and a person
+        must approve it at the registry), "delivered", "failed" (the publisher will try again), "refused",
         "needs-publish", "paused", "skipped", "withdrawing", "withdrawn", or "not-withdrawn".
         """
         reason: _builtins.str
@@ -1903,8 +1906,11 @@ class ReleaseRecord(_message.Message):
         skipped one has "revoked", "too-old", "break-glass", "no-files", "new-target", or "called-off". A paused
         one has "vetoed" (after this approval), "held", "invalid", "blocked-key", "stop-requested",
         "policy-expired", "demo", or "file-names". One that needs a go-ahead has "refused", "attempts", "manual",
-        "policy-changed", or "window".
+        "final-failure", "policy-changed", or "window". A submitted or staged one has a reason only if it would
+        otherwise be skipped or paused.
         """
+        may_be_public: _builtins.bool
+        """Whether any attempt so far may have put files at the target."""
         @_builtins.property
         def at(self) -> _timestamp_pb2.Timestamp:
             """The date of the latest receipt, or the time of the approval if there is no receipt."""
@@ -1918,10 +1924,11 @@ class ReleaseRecord(_message.Message):
             state: _builtins.str = ...,
             reason: _builtins.str | None = ...,
             at: _timestamp_pb2.Timestamp | None = ...,
+            may_be_public: _builtins.bool = ...,
         ) -> None: ...
         _HasFieldArgType: _TypeAlias = _typing.Literal["_location", b"_location", "_reason", b"_reason", "at", b"at", "location", b"location", "reason", b"reason"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["_location", b"_location", "_reason", b"_reason", "at", b"at", "location", b"location", "publisher", b"publisher", "reason", b"reason", "state", b"state", "target", b"target"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_location", b"_location", "_reason", b"_reason", "at", b"at", "location", b"location", "may_be_public", b"may_be_public", "publisher", b"publisher", "reason", b"reason", "state", b"state", "target", b"target"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         _WhichOneofReturnType__location: _TypeAlias = _typing.Literal["location"]  # noqa: Y015
         _WhichOneofArgType__location: _TypeAlias = _typing.Literal["_location", b"_location"]  # noqa: Y015

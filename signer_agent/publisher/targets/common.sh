@@ -35,11 +35,11 @@ give_up() { # MESSAGE...: Reports that a retry cannot help, and that some files 
 }
 
 submitted() { # MESSAGE...: Reports that the registry accepted every file, but does not serve them yet.
-    exit_with 75 "$*"
+    exit_with 75 "Waiting: $*"
 }
 
 awaits_person() { # MESSAGE...: Reports that a person must act at the registry to deliver or withdraw the version.
-    exit_with 76 "$*"
+    exit_with 76 "Waiting: $*"
 }
 
 absent() { # MESSAGE...: Reports that a withdrawal found no such version, and that no stage or relay is outstanding.

@@ -228,8 +228,8 @@ def test_a_revoked_version_is_withdrawn_before_its_replacement_is_delivered(site
     assert site.work() == ["withdraw 1.0", "deliver 0.9 0.9 as latest", "deliver 1.0 fixed as latest"]
 
 
-def test_a_replacement_waits_until_all_attempts_to_withdraw_are_over(
-    site: PublisherHarness, request: pytest.FixtureRequest
+def test_a_replacement_waits_for_a_limited_time_after_a_failed_withdrawal(
+    site: PublisherHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.configure(withdraw=f"{WITHDRAW}; exit 65")
     site.release()
@@ -237,8 +237,10 @@ def test_a_replacement_waits_until_all_attempts_to_withdraw_are_over(
     site.release(action="revoke")
     release_again(site.org, artifacts=site.stored(b"fixed"))
     assert site.work() == ["withdraw 1.0"]
-    request.getfixturevalue("no_retry_delay")
-    assert site.work() == ["withdraw 1.0", "withdraw 1.0", "deliver 1.0 fixed as latest"]
+    monkeypatch.setattr(publisher, "MAX_REPLACEMENT_WAIT", timedelta(0))
+    assert site.work() == ["deliver 1.0 fixed as latest"]
+    site.restart()
+    assert site.work() == []
 
 
 @pytest.mark.usefixtures("no_retry_delay")

@@ -13,7 +13,9 @@ from signer_agent.publisher.target_command import MAX_OUTPUT_BYTES, run_command
 
 
 def run(directory: Path, script: str, seconds: float = 300, **variables: str) -> int | None:
-    return run_command(["sh", "-c", script], variables, directory, directory / "output", seconds=seconds)
+    return run_command(
+        ["sh", "-c", script], variables, directory, directory / "output", seconds=seconds
+    ).exit_code
 
 
 def open_lifeline(directory: Path) -> int:
