@@ -188,8 +188,23 @@ def test_join_suggests_a_first_tag_with_the_products_prefix(team: ProcessOrg) ->
     assert "git tag widget-v1.0 && git push origin HEAD widget-v1.0" in screens["alice"].text
 
 
+def test_the_gitlab_workflow_restricts_only_its_own_jobs_to_release_tags(team: ProcessOrg) -> None:
+    created = team.run(OPERATOR, f"{INIT} --job gitlab.com/acme/widget=7 --account alice=8 --json").json
+    pipeline = yaml.safe_load(created["workflows"][".gitlab-ci.yml"])
+
+    assert {name: job.get("extends") for name, job in pipeline.items()} == {
+        ".release": None,
+        "release-build": ".release",
+        ".quorumseal": ".release",
+        "audience": ".quorumseal",
+        "request": ".quorumseal",
+    }
+    # A project's default after_script would otherwise run with the token.
+    assert pipeline[".quorumseal"]["inherit"] == {"default": ["tags"]}
+
+
 def test_the_gitlab_workflow_matches_the_tag_prefix_literally(team: ProcessOrg) -> None:
     options = "--job gitlab.com/acme/widget=7 --account alice=8 --tag-prefix widget.js/v --json"
     text = team.run(OPERATOR, f"{INIT} {options}").json["workflows"][".gitlab-ci.yml"]
-    assert yaml.safe_load(text)["workflow"]["rules"] == [{"if": r"$CI_COMMIT_TAG =~ /^widget\.js\/v./"}]
+    assert yaml.safe_load(text)[".release"]["rules"] == [{"if": r"$CI_COMMIT_TAG =~ /^widget\.js\/v./"}]
     assert text.count("${CI_COMMIT_TAG#widget.js/v}") == 2

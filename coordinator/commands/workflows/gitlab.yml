@@ -1,17 +1,21 @@
 # Requests a release when someone pushes a tag such as __PREFIX__1.0. It needs no secret.
-workflow:
+.release: # These settings do not affect your other jobs.
+  stage: build
   rules:
     - if: $CI_COMMIT_TAG =~ /^__REGEX__./
-default:
   image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
 
-build: # This job runs your code, so do not give it any protected variables.
+release-build: # This job runs your code, so give it no protected variables.
+  extends: .release
   script: # Use your own build here. It must write the release to dist/.
     - pip install build && python -m build
   artifacts:
     paths: [dist]
 
 .quorumseal: # The next two jobs run no code from the repository.
+  extends: .release
+  inherit:
+    default: [tags]
   cache: []
   variables:
     GIT_STRATEGY: empty
@@ -24,7 +28,7 @@ build: # This job runs your code, so do not give it any protected variables.
 
 audience: # GitLab creates a token before its job starts, so this job runs first.
   extends: .quorumseal
-  needs: [build]
+  needs: [release-build]
   script:
     - >-
       audience=$(quorumseal request "__PRODUCT__@${CI_COMMIT_TAG#__PREFIX__}" dist
@@ -36,7 +40,7 @@ audience: # GitLab creates a token before its job starts, so this job runs first
 
 request:
   extends: .quorumseal
-  needs: [build, audience]
+  needs: [release-build, audience]
   timeout: 15 minutes # The token expires after this timeout.
   id_tokens:
     QUORUMSEAL_TOKEN:

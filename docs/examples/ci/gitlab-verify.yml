@@ -22,7 +22,7 @@ publish:
       for name in $FILES; do
         # GitLab can redirect to its object storage. With --location, curl would send the token there too.
         redirect=$(curl --header @- --fail --silent --show-error --create-dirs --write-out '%{redirect_url}' \
-          --output "dist/$name" "$build/$name?job=build" <<<"JOB-TOKEN: $CI_JOB_TOKEN")
+          --output "dist/$name" "$build/$name?job=release-build" <<<"JOB-TOKEN: $CI_JOB_TOKEN")
         if [ -n "$redirect" ]; then
           curl --config - --fail --silent --show-error --globoff --location --proto =http,https \
             --output "dist/$name" <<<"url = \"$redirect\""
