@@ -33,15 +33,15 @@ class UnhashedFile(Frozen):
 
 
 def find_files(
-    paths: Iterable[str], *, excluded: Iterable[str] = (), ignored_name: str = ""
+    paths: Iterable[str], *, excluded: Iterable[str] = (), ignored_names: Sequence[str] = ()
 ) -> list[UnhashedFile]:
     """Return the files at the given paths, searching directories recursively.
 
     Args:
         paths: Files and directories. Symbolic links, special files, and empty directories are errors.
         excluded: Files to skip when they are found inside a directory, such as the bundle being verified.
-        ignored_name: A base name to skip inside directories. Verification must never use this, because an
-            attacker could give that name to a file that nobody approved.
+        ignored_names: Base names to skip inside directories. Verification must never use this, because an
+            attacker could give such a name to a file that nobody approved.
     """
     # Exclusions are compared by path, not by inode or link target. Otherwise, an attacker could link the
     # bundle to a script in the directory, and that script would never be hashed.
@@ -55,7 +55,7 @@ def find_files(
 
         _refuse_link(path)
         inside = [file for file in _walk(path) if os.path.abspath(file.path) not in excluded_paths]
-        inside = [file for file in inside if os.path.basename(file.path) != ignored_name]
+        inside = [file for file in inside if os.path.basename(file.path) not in ignored_names]
         if not inside:
             reason = f"The directory {shell_quote(path)} contains no files"
             raise UserFacingError("usage.file", reason, "Specify the release files, or their directory.")

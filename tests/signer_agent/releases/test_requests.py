@@ -291,10 +291,10 @@ def test_the_confirmed_cancellation_of_a_revocation_is_not_reported_to_a_script(
     people.run("rita", "wait --confirmed --timeout 0", exit_code=3)
 
 
-def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:
+def test_ds_store_and_gitignore_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:
     dist = people.directory / "dist"
     (dist / "docs").mkdir(parents=True)
-    for name in (".DS_Store", "docs/.DS_Store"):
+    for name in (".DS_Store", "docs/.DS_Store", ".gitignore"):
         (dist / name).write_bytes(b"Finder")
     assert people.run("rita", "request widget@1.0 dist --yes", exit_code=2).code == "usage.file"
     (dist / ARTIFACT).write_bytes(GOOD)
