@@ -33,12 +33,17 @@ _ALGORITHMS: Final = {
 
 
 def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
-    """Return a self-signed OpenPGP certificate with the user ID ``name``, for ``gpg --import``."""
+    """Return a binary, self-signed certificate with the user ID ``name``, for ``gpgv --keyring``."""
     public = _public_key(key.public)
     user = name.encode()
     signed = b"\x99" + len(public).to_bytes(2) + public + b"\xb4" + len(user).to_bytes(4) + user
     signature = _sign(signed, key, _POSITIVE_CERTIFICATION, _KEY_TIME, _subpacket(27, _CERTIFIES_AND_SIGNS))
-    return _armor("PUBLIC KEY BLOCK", _packet(_PUBLIC_KEY, public) + _packet(_USER_ID, user) + signature)
+    return _packet(_PUBLIC_KEY, public) + _packet(_USER_ID, user) + signature
+
+
+def armor_certificate(certificate: bytes) -> bytes:
+    """Return a certificate as text, which ``gpg --import`` can read but ``gpgv`` cannot."""
+    return _armor("PUBLIC KEY BLOCK", certificate)
 
 
 def openpgp_signature(message: bytes, key: PrivateKey, at: datetime) -> bytes:

@@ -15,7 +15,7 @@ from typing import Final
 from urllib.parse import quote
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.interop.openpgp import openpgp_certificate, openpgp_signature
+from quorumseal.interop.openpgp import armor_certificate, openpgp_certificate, openpgp_signature
 from quorumseal.interop.openssh import allowed_signer, ssh_signature
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import IN_TOTO, Subject, read_file, write_file
@@ -135,10 +135,12 @@ def public_files(organization: str, key: PrivateKey) -> dict[str, bytes]:
 
     These files are never published with a release, because an attacker could replace key and signatures.
     """
+    certificate = openpgp_certificate(key, f"{organization} releases")
     return {
         f"{organization}.pem": key.public.to_pem(),
         f"{organization}.ssh": allowed_signer(key.public, organization),
-        f"{organization}.asc": openpgp_certificate(key, f"{organization} releases"),
+        f"{organization}.asc": armor_certificate(certificate),
+        f"{organization}.gpg": certificate,
     }
 
 

@@ -15,7 +15,7 @@ from tests.harness.ports import free_address
 from tests.harness.process_org import THREE, CommandResult, ProcessOrg
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
-from tests.release_key.consumer_commands import FILE, recipe_with
+from tests.release_key.consumer_commands import COSIGN_ATTESTATION, FILE, recipe_with
 from tests.signer_agent.publisher.harness import require
 from tests.verifier_go.programs import programs
 
@@ -96,7 +96,7 @@ def test_the_sbom_of_a_wheel_is_reviewed_and_signed_by_a_threshold_key(
 
     guide = Guide(PAGE, team)
     guide.run("consumer", "quorumseal verify")
-    cosign = recipe_with("cosign").replace(FILE, sbom.name)
+    cosign = recipe_with(COSIGN_ATTESTATION).replace(FILE, sbom.name)
     shell(team, "consumer", cosign)
     guide.check_all_ran("quorumseal request", "quorumseal review")  # These ran in the loop.
 

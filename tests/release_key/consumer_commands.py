@@ -11,6 +11,8 @@ from tests.harness.keys import secret
 
 MANUAL = (Path(__file__).resolve().parents[2] / "docs/how-to/verify-with-other-tools.md").read_text()
 FILE = "widget.tar.gz"
+COSIGN_ATTESTATION = "cosign verify-blob-attestation"
+COSIGN_SIGNATURE = "cosign verify-blob --key"
 
 
 def line_of(begins: str) -> str:
@@ -21,7 +23,9 @@ def line_of(begins: str) -> str:
 
 def recipe_with(tool: str) -> str:
     blocks: list[str] = re.findall(r"(?s)```sh\n(.*?)\n```", MANUAL)
-    return next(block for block in blocks if tool in block)
+    # With several matches, a test could attack another recipe than it means to.
+    [recipe] = [block for block in blocks if tool in block]
+    return recipe
 
 
 def accepts(line: str, directory: Path) -> bool:

@@ -4,7 +4,6 @@
 The deadline and the veto window are real too. They are a few seconds long, and run during other steps.
 """
 
-import base64
 import json
 import re
 import shutil
@@ -262,7 +261,7 @@ class Story:
         self._say("The three shares made one ordinary Ed25519 signature, after the quorum was reached.")
         directory = self._fetch_threshold_signature()
 
-        if command := prepare_standard_tool(directory):
+        if command := choose_standard_tool():
             self._run_standard_tool(command, directory)
             return
 
@@ -349,13 +348,9 @@ class Story:
         self._screen.add(f"$ quorumseal {' '.join(words)}")
 
 
-def prepare_standard_tool(directory: Path) -> list[str] | None:
-    """Return a command that checks the signature in ``directory``, if a suitable program is installed."""
+def choose_standard_tool() -> list[str] | None:
+    """Return a command that checks the signature in its working directory, if a program for that exists."""
     if shutil.which("gpgv"):
-        # gpgv needs a binary keyring, so remove the ASCII armor's header and trailer.
-        _, _, after_header = (directory / "acme.asc").read_text().partition("\n\n")
-        encoded_key = re.split(r"\n[=-]", after_header)[0]
-        (directory / "acme.gpg").write_bytes(base64.b64decode(encoded_key))
         return ["gpgv", "--keyring", "./acme.gpg", "SHA256SUMS.asc", "SHA256SUMS"]
 
     openssl = shutil.which("openssl")

@@ -14,7 +14,7 @@ from zipfile import ZipFile
 import pytest
 
 from coordinator.commands.demo.samples import name_release
-from coordinator.commands.demo.story import prepare_standard_tool
+from coordinator.commands.demo.story import choose_standard_tool
 from tests.harness.operator_cli import run_operator_command
 from tests.harness.process_org import CommandResult, ProcessOrg
 from tests.harness.waiting import eventually
@@ -112,7 +112,7 @@ def check_openssl_is_used_without_gpgv(
         pytest.skip("the demo's check with OpenSSL, for lack of openssl")
     (team.computer("programs") / "openssl").symlink_to(openssl)
     monkeypatch.setenv("PATH", str(team.computer("programs")))
-    command = prepare_standard_tool(signatures)
+    command = choose_standard_tool()
     assert command is not None
     assert b"Verified Successfully" in subprocess.check_output(command, cwd=signatures)
 

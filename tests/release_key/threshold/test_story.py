@@ -17,7 +17,7 @@ from tests.harness.ports import free_address
 from tests.harness.process_org import THREE, ProcessOrg, demo_policy, open_process_org
 from tests.harness.threshold_org import HOLDERS, PASSPHRASE, ThresholdOrg
 from tests.harness.waiting import eventually
-from tests.release_key.consumer_commands import FILE, accepts, line_of, pin, recipe_with
+from tests.release_key.consumer_commands import COSIGN_ATTESTATION, FILE, accepts, line_of, pin, recipe_with
 from tests.signer_agent.inspection.archives import entry, tar
 from tests.signer_agent.publisher.harness import check, serving, shell
 
@@ -70,9 +70,9 @@ def test_standard_tools_accept_a_threshold_signature_and_refuse_other_files_imag
     by_hand = re.findall(r"(?s)```sh\n(quorumseal fetch.*?)```", (GUIDES / "publish-targets.md").read_text())
     check(team, "eng-1", by_hand[0].replace("registry.acme.example", registry))
 
-    for_checksums = [line_of(tool) for tool in ("openssl pkeyutl", "gpg", "ssh-keygen")]
+    for_checksums = [line_of(tool) for tool in ("openssl pkeyutl", "gpgv", "ssh-keygen")]
     for_file = [
-        recipe_with("cosign"),
+        recipe_with(COSIGN_ATTESTATION),
         *(f"{line} && FILE={FILE} && {COMPARE_FILES}" for line in for_checksums),
     ]
     for_image = f"cosign verify --key keys/widget/acme.pem --insecure-ignore-tlog {repository}"
