@@ -232,7 +232,7 @@ def _find_warnings(
 
     if DeliveryReason.WITNESS in predicted.values():
         wait = f'keep "quorumseal wait {release.argument}" running until the veto window has ended'
-        yield f"It will NOT be published while every witness's computer is off, so {wait}."
+        yield f"The upload is delayed while every witness's computer is off, so {wait}."
 
     if any(emergency.product in key.products for key in state.policy.release_keys):
         yield f"It will lack the release key's signature, which GPG and cosign need, {until_ratified}."

@@ -28,7 +28,7 @@ from tests.harness.in_memory_org import QUORUM, ROLES, ROOT, InMemoryOrg, witnes
 from tests.harness.key_shares import with_threshold_keys
 from tests.harness.keys import key, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.publishers import PYPI
+from tests.harness.publishers import DOWNLOADS
 
 VERSIONS: Final = ("1.0", "1.1", "1.2")
 BUILDS: Final = ("first", "second")
@@ -155,7 +155,7 @@ class Organization(InMemoryOrg):
             agents=tuple(
                 AgentKey(name=name, key=key(f"{self.label_of(name)}/witness")) for name in with_agent
             ),
-            targets=(replace(PYPI, break_glass=True),),
+            targets=(replace(DOWNLOADS, break_glass=True),),
         )
 
         witnesses = " ".join(self.label_of(name) for name in sorted(self.witnesses))
@@ -280,7 +280,7 @@ class Organization(InMemoryOrg):
             if delivery.is_revoked or delivery.due is None or self.now < delivery.due:
                 continue
 
-            self.declare(Receipt, "pub", request=delivery.request, target=PYPI.name, outcome=outcome)
+            self.declare(Receipt, "pub", request=delivery.request, target=DOWNLOADS.name, outcome=outcome)
             attempted.append(version)
             if outcome is DeliveryOutcome.DELIVERED:
                 self.delivered[version] = release.request

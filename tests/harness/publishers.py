@@ -16,6 +16,8 @@ PYPI: Final = Target(
     location="pypi:widget https://pypi.acme.example/simple",
     publisher="pub",
 )
+DOWNLOADS: Final = replace(PYPI, name="downloads", location=None)
+"""A target that also receives each release's bundle."""
 
 
 def with_targets(*targets: Target, **settings: Any) -> dict[str, Any]:

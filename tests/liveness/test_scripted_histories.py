@@ -13,7 +13,7 @@ from tests.coordinator.notifications.harness import Notifier
 from tests.harness.documents import MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.liveness_org import Organization, files_of
-from tests.harness.publishers import PYPI
+from tests.harness.publishers import DOWNLOADS
 from tests.liveness.laptops import Laptops, open_laptops
 from tests.policy.harness import context_of
 from tests.rules.staff_changes import remove_member
@@ -81,10 +81,21 @@ def test_whoever_replaces_a_temporary_bundle_is_told_where(org: Organization, la
     listing = laptops.run("frank", "quorumseal list").text
     fetched = laptops.run("frank", FETCH).text
 
-    assert f"delivered to {PYPI.name} with a temporary bundle" in listing
+    assert f"delivered to {DOWNLOADS.name} as an emergency" in listing
     assert "✓ widget@1.0" not in listing
-    assert f"replace the bundle for {PYPI.name} with widget@1.0.quorumseal.json" in fetched
+    assert f"is at {DOWNLOADS.name}, replace it with widget@1.0.quorumseal.json" in fetched
     assert "The publisher will not" in fetched
+
+
+@pytest.mark.parametrize("name", ["frank", "dan"])
+def test_fetch_does_not_recommend_itself(org: Organization, laptops: Laptops, name: str) -> None:
+    deliver_emergency(org)
+    complete(org, "release")
+
+    fetched = laptops.run(name, FETCH).text
+
+    assert "which is permanent" in fetched
+    assert FETCH not in fetched
 
 
 def test_the_duty_to_replace_a_bundle_lasts_until_the_signature_files_are_fetched(

@@ -322,6 +322,15 @@ def test_a_release_is_approved_again_if_a_revoked_key_voids_the_bundle_that_repl
     assert duties(org) == []
 
 
+@pytest.mark.parametrize("kind", ["pypi", "npm"])
+def test_a_package_registry_has_no_bundle_to_replace(kind: str) -> None:
+    org = publishing_org(break_glass=True, location=f"{kind}:widget https://registry.acme.example")
+    report(org, reported_emergency(org), "started delivered")
+    org.release()
+
+    assert duties(org) == []
+
+
 def test_the_delivered_bundle_of_an_emergency_is_replaced_after_its_ratification() -> None:
     org = publishing_org(break_glass=True)
     report(org, reported_emergency(org), "started delivered")

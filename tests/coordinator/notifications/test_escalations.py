@@ -86,19 +86,28 @@ def test_everyone_hears_that_the_regular_approvals_overtook_the_emergency() -> N
 
 
 @pytest.mark.parametrize(
-    ("changes", "is_published"),
-    [({"break_glass": True}, True), ({}, False), ({"break_glass": True, "manual": True}, False)],
+    ("witnesses", "changes", "prediction"),
+    [
+        ("alice pub", {}, "it will be published to widget-pypi after that time."),
+        ("alice", {}, "it will be published to widget-pypi after that time, as soon as"),
+        ("alice pub", {"manual": True}, "one approver alone can have it published to widget-pypi"),
+        ("alice", {"break_glass": None}, "will not be published to widget-pypi unless it is ratified"),
+        ("alice", {"files": ("*.whl",)}, "will not be published to widget-pypi, because the release lacks"),
+    ],
 )
-def test_publication_is_promised_only_if_the_delivery_rules_predict_it(
-    changes: dict[str, Any], is_published: bool
+def test_a_veto_alert_says_whether_the_emergency_is_uploaded_if_nobody_objects(
+    witnesses: str, changes: dict[str, Any], prediction: str
 ) -> None:
-    log = witnessed_log("alice pub")
-    notifier = Notifier(org := org_with_findings(log=log, **with_targets(replace(PYPI, **changes))))
-    org.approve(org.escalate(org.submit_request(), "rita"))
+    target = replace(replace(PYPI, break_glass=True), **changes)
+    org = org_with_findings(log=witnessed_log(witnesses), **with_targets(target))
+    notifier = Notifier(org)
+    org.approve(org.submit_request(action="break-glass"))
+
     notifier.dispatch()
+
     text = " ".join(notifier.message("dan").notification.paragraphs)
-    assert ("it will be published to widget-pypi" in text) == is_published
-    assert ("It will not be published to widget-pypi" in text) != is_published
+    assert prediction in text
+    assert text.count("widget-pypi") == 1
 
 
 def test_a_phone_gets_a_link_to_the_request_whose_veto_stops_the_most() -> None:
