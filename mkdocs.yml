@@ -101,6 +101,7 @@ nav:
           - docs/how-to/ci.md
           - docs/how-to/publisher.md
           - docs/how-to/publish-targets.md
+          - docs/how-to/github-releases.md
           - docs/how-to/harbor.md
           - docs/how-to/monitor.md
           - docs/how-to/grpc-api.md

@@ -10,7 +10,9 @@ from quorumseal.errors import ExitCode
 
 _SCRIPTS: Final = {path.stem.removeprefix("to_"): path for path in Path(__file__).parent.glob("to_*.*")}
 _HELP: Final = f"""\
-Usage: quorumseal-target {"|".join(sorted(_SCRIPTS))} ARGUMENT... FILE...
+Usage: quorumseal-target KIND ARGUMENT... FILE...
+
+The kinds are: {", ".join(sorted(_SCRIPTS))}.
 
 Deliver files to a registry or a directory. This program does not check
 approvals, so only a publisher should run it. The publisher sets the release's

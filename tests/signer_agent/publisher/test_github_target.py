@@ -1,0 +1,219 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the GitHub target with the real ``gh``, against an imitation of GitHub."""
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from tests.harness.process_org import CommandResult
+from tests.signer_agent.publisher.fake_github import COMMIT, REPOSITORY, FakeGitHub, running_github
+from tests.signer_agent.publisher.harness import PASSWORD, REFUSED, run_target
+
+pytestmark = pytest.mark.slow
+
+FILES: Final = {"widget.tar.gz": b"widget", "git-commit.txt": f"{COMMIT}\n".encode()}
+BUNDLE: Final = "widget@1.0.0.quorumseal.json"
+DELIVERED: Final = FILES | {BUNDLE: b"the bundle"}
+RETRY: Final = "quorumseal publish widget@1.0.0"
+
+
+@dataclass(frozen=True)
+class Target:
+    home: Path
+    github: FakeGitHub
+
+    def run(self, *arguments: str | Path, **variables: str) -> CommandResult:
+        defaults = {"GH_TOKEN": PASSWORD, "QUORUMSEAL_LOCATION": f"github:{REPOSITORY}"}
+        return run_target(self.home, "github", *arguments, **self.github.environment | defaults | variables)
+
+    def deliver(
+        self, files: Mapping[str, bytes] = FILES, /, *options: str, **variables: str
+    ) -> CommandResult:
+        for name, content in files.items():
+            (self.home / name).write_bytes(content)
+        return self.run(*options, REPOSITORY, *(self.home / name for name in files), **variables)
+
+    def withdraw(self, **variables: str) -> CommandResult:
+        return self.run("--withdraw", REPOSITORY, **variables)
+
+
+@pytest.fixture
+def github(tmp_path: Path) -> Iterator[FakeGitHub]:
+    with running_github(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture
+def target(tmp_path: Path, github: FakeGitHub) -> Target:
+    return Target(tmp_path, github)
+
+
+def check_result(result: CommandResult, exit_code: int, *passages: str) -> None:
+    assert result.exit == exit_code, result.text
+    for passage in passages:
+        assert passage in result.text
+
+
+@pytest.mark.parametrize(
+    ("version", "latest", "marks"),
+    [("1.0.0", "1", ("true", False)), ("0.9.1", "", ("false", False)), ("2.0-rc.1", "", ("false", True))],
+)
+def test_a_release_is_published_under_its_tag_and_only_the_highest_becomes_latest(
+    target: Target, github: FakeGitHub, version: str, latest: str, marks: tuple[str, bool]
+) -> None:
+    tag = f"widget/v{version}"
+    github.tags = {tag: COMMIT}
+    check_result(target.deliver(FILES, "--tag-prefix", "widget/v", version=version, latest=latest), 0)
+    assert github.public_files(tag) == FILES | {f"widget@{version}.quorumseal.json": b"the bundle"}
+    fields = github.releases["1"].fields
+    assert (fields["make_latest"], fields["prerelease"]) == marks
+
+
+@pytest.mark.parametrize("location", ["", "github:github.com/acme/other", "github:acme.example/acme/widget"])
+def test_only_the_policys_location_is_contacted(target: Target, github: FakeGitHub, location: str) -> None:
+    requests: list[str] = []
+    github.intercept = requests.append
+    check_result(target.deliver(QUORUMSEAL_LOCATION=location), REFUSED, "location in the policy")
+    check_result(target.withdraw(QUORUMSEAL_LOCATION=location), REFUSED, "location in the policy")
+    assert requests == []
+
+
+def test_a_repository_that_has_moved_is_refused(target: Target, github: FakeGitHub) -> None:
+    github.name = "mallory/widget"
+    check_result(target.deliver(), REFUSED, "has moved to mallory/widget")
+    assert not github.releases
+
+
+def test_a_wrong_token_neither_delivers_nor_withdraws(target: Target) -> None:
+    wrong = {"GH_TOKEN": f"{PASSWORD}-expired"}
+    check_result(target.deliver(**wrong), 1, "Bad credentials", "published nothing", "gh auth status", RETRY)
+    check_result(target.withdraw(**wrong), 1, "Bad credentials", "may still be public", "gh auth status")
+
+
+@pytest.mark.parametrize(
+    ("files", "cause"),
+    [
+        (FILES | {"widget~1.deb": b"deb"}, "GitHub may rename widget~1.deb. Release a new version"),
+        (FILES | {"empty": b""}, "empty has 0 bytes"),
+        (DELIVERED, "Several files are named"),
+        ({"widget.tar.gz": b"widget"}, "lack git-commit.txt"),
+        ({"git-commit.txt": b"main\n"}, "git rev-parse HEAD"),
+        ({"git-commit.txt": b"b" * 40}, f"names the commit {COMMIT}, but {'b' * 40} was approved"),
+    ],
+)
+def test_unsuitable_files_are_refused_before_a_draft_exists(
+    target: Target, github: FakeGitHub, files: dict[str, bytes], cause: str
+) -> None:
+    check_result(target.deliver(files), REFUSED, cause, "Nothing was changed.")
+    assert not github.releases
+
+
+def test_an_oversized_file_is_refused(target: Target, github: FakeGitHub) -> None:
+    file = target.home / "widget.iso"
+    file.touch()
+    os.truncate(file, 2 << 30)
+    check_result(
+        target.run(REPOSITORY, file), REFUSED, "less than 2 GiB", "new version", "Nothing was changed"
+    )
+    assert not github.releases
+
+
+def test_a_missing_tag_must_be_pushed_first(target: Target, github: FakeGitHub) -> None:
+    github.tags.clear()
+    check_result(target.deliver(), 1, "published nothing", f"Push that tag, on the commit {COMMIT}", RETRY)
+    assert not github.releases
+
+
+def test_a_partial_upload_stays_private_and_a_retry_completes_it(target: Target, github: FakeGitHub) -> None:
+    github.intercept = lambda request: (422, {"message": "No room"}) if "name=widget.tar" in request else None
+    check_result(target.deliver(), 1, "No room", "published nothing")
+    assert github.public_files() is None
+
+    github.intercept = lambda _: None
+    github.releases["1"].files["widget.tar.gz"] = b"wid"
+    check_result(target.deliver(), 0)
+    assert github.public_files() == DELIVERED
+
+
+@pytest.mark.parametrize("name", ["widget.tar.gz", BUNDLE])
+def test_a_draft_that_serves_other_bytes_is_not_published(
+    target: Target, github: FakeGitHub, name: str
+) -> None:
+    github.intercept = lambda request: (200, b"evil") if request.endswith(f"/assets/{name}") else None
+    check_result(target.deliver(), 1, f"served/{name} differ", "published nothing")
+    assert github.public_files() is None
+
+
+@pytest.mark.parametrize(("drafts", "cause"), [(1, "Only in served: setup.exe"), (2, "Several releases")])
+def test_a_thiefs_draft_is_not_published(target: Target, github: FakeGitHub, drafts: int, cause: str) -> None:
+    for _ in range(drafts):
+        github.add({"setup.exe": b"evil"}, draft=True)
+    check_result(target.deliver(), 1, cause)
+    assert github.public_files() is None
+
+
+def test_a_change_just_before_publishing_is_reported_as_public(target: Target, github: FakeGitHub) -> None:
+    def tamper(request: str) -> None:
+        if request.startswith("PATCH"):
+            github.releases["1"].files["widget.tar.gz"] = b"evil"
+            github.tags["v1.0.0"] = "b" * 40
+
+    github.intercept = tamper
+    check_result(
+        target.deliver(), 67, "is public", "widget.tar.gz differ", "names the commit bbb", "Delete it"
+    )
+
+
+def test_a_draft_that_stays_a_draft_is_not_delivered(target: Target, github: FakeGitHub) -> None:
+    github.intercept = lambda request: (200, {}) if request.startswith("PATCH") else None
+    check_result(target.deliver(), 1, "could not confirm", "may be public")
+
+
+@pytest.mark.parametrize("files", [{}, DELIVERED | {"widget.tar.gz": b"evil"}, DELIVERED | {"more": b"evil"}])
+def test_a_public_release_with_other_files_is_refused_and_left_alone(
+    target: Target, github: FakeGitHub, files: dict[str, bytes]
+) -> None:
+    github.add(files)
+    check_result(target.deliver(), REFUSED, "already serves v1.0.0")
+    assert github.public_files() == files
+
+
+@pytest.mark.parametrize(
+    ("before", "immutable", "after"),
+    [(b"the bundle", True, b"the bundle"), (b"older", False, b"the bundle"), (b"older", True, b"older")],
+)
+def test_a_repeated_delivery_updates_the_bundle_unless_the_release_is_immutable(
+    target: Target, github: FakeGitHub, before: bytes, immutable: bool, after: bytes
+) -> None:
+    github.add(FILES | {BUNDLE: before}, immutable=immutable)
+    result = target.deliver()
+    check_result(result, 0)
+    assert github.public_files() == FILES | {BUNDLE: after}
+    assert ("could not be attached" in result.text) == (after == b"older")
+
+
+@pytest.mark.parametrize("draft", [False, True])
+def test_a_withdrawal_deletes_only_its_version_and_can_be_repeated(
+    target: Target, github: FakeGitHub, draft: bool
+) -> None:
+    other = github.add(FILES, tag_name="v1.0.0-rc.1")
+    github.add(DELIVERED, draft=draft)
+    for _ in range(2):
+        check_result(target.withdraw(), 0, "has no release v1.0.0")
+        assert list(github.releases.values()) == [other]
+
+
+def test_a_deletion_without_effect_is_not_a_withdrawal(target: Target, github: FakeGitHub) -> None:
+    github.add(DELIVERED)
+    github.intercept = lambda request: (204, b"") if request.startswith("DELETE") else None
+    check_result(target.withdraw(), 1, "could not confirm", "may still be public")
+
+
+def test_a_person_must_delete_a_release_that_has_no_bundle(target: Target, github: FakeGitHub) -> None:
+    github.add(FILES)
+    check_result(target.withdraw(), 76, "delete it at GitHub")
+    assert github.public_files() == FILES
