@@ -208,21 +208,30 @@ class NpmRegistry:
         return run_program(project, "node", "-p", f"require({package.removesuffix('@latest')!r})").text
 
 
+def create_npm_account(url: str, name: str) -> NpmRegistry:
+    answer = NpmRegistry(url).call(f"-/user/org.couchdb.user:{name}", {"name": name, "password": PASSWORD})
+    return NpmRegistry(url, json.loads(answer)["token"])
+
+
 @contextmanager
 def running_verdaccio(directory: Path) -> Iterator[NpmRegistry]:
-    """Yield an empty registry that needs a token for uploads, and that has no upstream registry."""
+    """Yield an empty registry without an upstream registry. Accounts that are added later can only stage."""
     require("npm")
     program = require("verdaccio")
     address = free_address()
-    settings = directory / "config.yaml"
+    file = directory / "config.yaml"
     directory.mkdir(exist_ok=True)
-    rights = {"access": "$all", "publish": "$authenticated", "unpublish": "$authenticated"}
-    storage = {"storage": "storage", "auth": {"htpasswd": {"file": "htpasswd"}}}
-    settings.write_text(json.dumps(storage | {"packages": {"**": rights}, "web": {"enable": False}}))
-    with serving(address, directory, program, "--config", settings, "--listen", address):
-        login = {"name": "publisher", "password": PASSWORD}
-        answer = NpmRegistry(f"http://{address}").call("-/user/org.couchdb.user:publisher", login)
-        yield NpmRegistry(f"http://{address}", json.loads(answer)["token"])
+    rights = {"access": "$all", "stage": "$authenticated", "publish": "publisher", "unpublish": "publisher"}
+    settings = {
+        "storage": "storage",
+        "auth": {"htpasswd": {"file": "htpasswd"}},
+        "flags": {"stage": True},
+        "packages": {"**": rights},
+        "web": {"enable": False},
+    }
+    file.write_text(json.dumps(settings))
+    with serving(address, directory, program, "--config", file, "--listen", address):
+        yield create_npm_account(f"http://{address}", "publisher")
 
 
 class PublisherProcess:
