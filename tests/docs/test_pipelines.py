@@ -17,6 +17,7 @@ from tests.signer_agent.publisher.harness import (
     build_sdist,
     build_tarball,
     build_wheel,
+    run_program,
     run_target,
     running_pypiserver,
     running_verdaccio,
@@ -130,10 +131,12 @@ def test_the_npm_commands_publish_and_then_deprecate_a_version(team: ProcessOrg)
     target = tomllib.loads(guide.block("toml", 1))["publish"]["widget-npm"]
     with running_verdaccio(team.computer("npm")) as npm:
         npm.log_in(server)
-        assert guide.block("text") in run_target(server, *target["command"][1:], build_tarball(server)).out
-        fixed = build_tarball(server, "1.0.1")
-        assert run_target(server, *target["command"][1:], fixed, version="1.0.1").exit == 0
-        assert run_target(server, *target["withdraw"][1:]).exit == 0
+        npm.upload({"name": "@acme/widget", "version": "0.9.0"}, build_tarball(server, "0.9.0").read_bytes())
+        command = [*target["command"][1:], build_tarball(server)]
+        approval = run_target(server, *command).err.splitlines()[-1]
+        assert run_program(server, *approval.split()).exit == 0
+        assert guide.block("text") in run_target(server, *command, QUORUMSEAL_CHECK="1").out
+        assert run_target(server, *target["withdraw"][1:], QUORUMSEAL_FALLBACK="0.9.0").exit == 0
         assert b'"deprecated"' in npm.call("@acme%2Fwidget")
 
 

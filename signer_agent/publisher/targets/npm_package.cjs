@@ -65,22 +65,78 @@ function findProblem(manifest, options) {
   return ""
 }
 
+// npm would follow a redirect with the whole package, and has no setting against that. Its HTTP client has one,
+// so the client is wrapped before npm's libraries load it. Downloads may be redirected, because they are compared.
+function forbidRedirectedWrites() {
+  const client = load.resolve("make-fetch-happen", { paths: [load.resolve("npm-registry-fetch")] })
+  const send = load(client)
+  load.cache[client].exports = send.defaults(undefined, {}, (url, request) => {
+    return send(url, { ...request, redirect: request.method === "GET" ? "follow" : "error" })
+  })
+}
+
+forbidRedirectedWrites()
+const npmSettings = load("@npmcli/config/lib/definitions")
 const registry = load("npm-registry-fetch")
 const spec = load("npm-package-arg")(name)
 const fetchPackage = options => registry.json(spec.escapedName, { ...options, spec, preferOnline: true })
 
+// Returns a registry's URL in a form that can be compared and shown, without a password and with one final slash.
+function plainUrl(text) {
+  const url = new URL(text)
+  return url.origin + url.pathname.replace(/\/*$/, "/")
+}
+
+// Returns the reason for an error as one quoted line. The registry writes it, and may repeat the token in it.
+function quoteReason(error, options) {
+  let reason = error.message
+  if (error.body?.length) reason += ` - ${error.body}` // npm includes only a body that is JSON.
+  const { token, auth } = registry.getAuth(ACTIONS.registry(options), options)
+  for (const secret of [token, auth]) {
+    if (secret) reason = reason.replaceAll(secret, "***")
+  }
+  return JSON.stringify(reason.replace(/\/\/[^/\s]*@/g, "//").slice(0, 300))
+}
+
 const ACTIONS = {
+  // Returns the URL of the package's registry. A setting for the package's scope overrides the general one.
+  registry(options) {
+    return plainUrl(registry.pickRegistry(spec, options))
+  },
+
+  // Returns the reason why that registry is not the one that the approvers were told about, or nothing.
+  checkLocation(options, location) {
+    const url = ACTIONS.registry(options)
+    if (!location) {
+      if (new URL(url).hostname !== new URL(npmSettings.definitions.registry.default).hostname) return ""
+      return "npm would use its built-in public registry, and the target has no location that names it."
+    }
+    const [approvedPackage, approvedUrl] = location.split(" ")
+    if (approvedPackage === `npm:${name}` && URL.canParse(approvedUrl) && plainUrl(approvedUrl) === url) return ""
+    return `The target's location is "${location}", but this command would use "npm:${name} ${url}".`
+  },
+
+  // Returns "yes" if the registry lists the version, and "no" if it lists the package without it.
+  async isListed(options) {
+    return version in (await fetchPackage(options)).versions ? "yes" : "no"
+  },
+
   // Returns the reason why a tarball must not be published, or nothing.
   check(options, tarball) {
     const explain = error => `npm cannot read the package: ${JSON.stringify(error.message)}.`
     return readManifest(tarball).then(manifest => findProblem(manifest, options), explain)
   },
 
-  // Publishes or stages a tarball, and returns the ID of the staged version.
+  // Publishes or stages a tarball. Returns "accepted" and the stage's ID, or an error's code and its reason.
   async upload(options, tarball, defaultTag, stage) {
     const settings = { ...options, defaultTag, stage: Boolean(stage) }
-    const answer = await load("libnpmpublish").publish(await readManifest(tarball), fs.readFileSync(tarball), settings)
-    return answer.stageId ?? ""
+    const manifest = await readManifest(tarball)
+    try {
+      const answer = await load("libnpmpublish").publish(manifest, fs.readFileSync(tarball), settings)
+      return `accepted ${answer.stageId ?? ""}`
+    } catch (error) {
+      return `${error.code} ${quoteReason(error, options)}`
+    }
   },
 
   // Returns the registry's URL, the manifest that an upload sends, and the manifest that the registry serves.
@@ -110,7 +166,7 @@ const ACTIONS = {
 async function main() {
   const npmPath = path.resolve(fs.realpathSync(npm), "../..")
   const argv = ["node", "npm", "--workspaces=false", "--provenance=false"]
-  const config = new (load("@npmcli/config"))({ ...load("@npmcli/config/lib/definitions"), npmPath, argv })
+  const config = new (load("@npmcli/config"))({ ...npmSettings, npmPath, argv })
   await config.load()
   console.log(await ACTIONS[action](config.flat, ...words))
 }

@@ -129,7 +129,7 @@ def test_the_monitor_reports_a_delivered_version_whose_metadata_was_replaced(
     assert installed(registry, team.computer("after"))["pnpm"] == "1.0.0 with evil"
 
 
-def test_an_upload_that_makes_the_first_attempt_fail_is_refused_by_the_second(
+def test_an_upload_that_overtakes_the_first_attempt_is_refused_by_the_second(
     registry: NpmRegistry, tmp_path: Path
 ) -> None:
     manifest, tarball = widget(tmp_path, "1.0.0")
@@ -151,7 +151,7 @@ def test_an_upload_that_makes_the_first_attempt_fail_is_refused_by_the_second(
         first = run_target(tmp_path, *line)
     registry.log_in(tmp_path)
     second = run_target(tmp_path, *line)
-    assert first.exit == 1, second.text
+    assert first.exit == 75, first.text
     assert second.exit == REFUSED, second.text
     assert installed(registry, tmp_path)["pnpm"] == "1.0.0 with evil"
 

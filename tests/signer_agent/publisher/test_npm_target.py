@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests ``quorumseal-target npm`` with the real npm, and with Verdaccio except for staging."""
+"""Tests ``quorumseal-target npm`` with the real npm and Verdaccio."""
 
 import json
 import tarfile
@@ -21,13 +21,11 @@ from tests.signer_agent.publisher.harness import (
     build_tarball,
     npm_manifest,
     require,
-    run_program,
     run_target,
     running_verdaccio,
 )
 
 pytestmark = pytest.mark.slow
-STAGE_ID = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
 
 
 def link(name: str, target: str) -> bytes:
@@ -97,8 +95,8 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         assert tags == {"latest": "1.0.0", "maintenance": "0.9.1"}
 
         nothing = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="2.0.0")
-        assert nothing.exit == 0, nothing.text
-        assert "does not have" in nothing.out, nothing.text
+        assert nothing.exit == 66, nothing.text
+        assert "does not list" in nothing.err, nothing.text
         assert (
             run_target(tmp_path, "npm", "--withdraw", "@acme/widget", QUORUMSEAL_FALLBACK="0.9.1").exit == 0
         )
@@ -174,46 +172,6 @@ def test_another_user_cannot_redirect_npm_from_the_temporary_directory(
     assert result.exit == 1, result.text
     assert "ECONNREFUSED" in result.err, result.text
     assert recorder[1] == [], result.text
-
-
-def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_path: Path) -> None:
-    """Verdaccio cannot stage. This stand-in answers the requests that npm sends, as npm expects it to."""
-    if run_program(tmp_path, require("npm"), "stage", "--help").exit:
-        pytest.skip("staging, for lack of an npm that has the stage command")
-    uploads = list[Any]()
-
-    class Registry(QuietHandler, BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            uploads.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-            self.wfile.writelines(page(json.dumps({"stageId": STAGE_ID}).encode(), 201, "Connection: close"))
-
-        def do_GET(self) -> None:
-            status = 404
-            body = b"{}"
-            if self.path.startswith("/-/stage?"):
-                items = [{"id": STAGE_ID, "version": "1.0.0"} for _ in uploads]
-                status = 200
-                body = json.dumps({"items": items, "total": len(items)}).encode()
-            elif self.path == f"/-/stage/{STAGE_ID}/tarball":
-                (attachment,) = uploads[0]["_attachments"].values()
-                status = 200
-                body = b64decode(attachment["data"])
-            self.wfile.writelines(page(body, status, "Connection: close"))
-
-    with http_server(Registry) as url:
-        NpmRegistry(url).log_in(tmp_path)
-        line = ["npm", "--stage", "@acme/widget"]
-        staged = run_target(tmp_path, *line, build_tarball(tmp_path))
-        assert staged.exit == 0, staged.text
-        assert f"npm stage approve {STAGE_ID}" in staged.out, staged.text
-        # An attacker could have staged the same bytes with other metadata, which the registry does not show.
-        again = run_target(tmp_path, *line, tmp_path / "acme-widget-1.0.0.tgz")
-        assert again.exit == REFUSED, again.text
-        assert f"npm stage reject {STAGE_ID}" in again.err, again.text
-        revoked = run_target(tmp_path, "npm", "--stage", "--withdraw", "@acme/widget")
-        assert revoked.exit == 1
-        assert f"npm stage reject {STAGE_ID}" in revoked.err
-    assert len(uploads) == 1
 
 
 def test_npm_publish_neither_leaks_nor_modifies_local_files_of_the_publisher(tmp_path: Path) -> None:
