@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the deliveries, timeline events, and next steps in a release record."""
 
+import pytest
+
 from quorumseal.record.next_steps import NextStep, PendingAction
+from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.rules.delivery import DeliveryState
+from tests.harness.documents import DAY, HOUR
 from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import publish, report, with_targets
 
@@ -52,3 +56,40 @@ def test_the_timeline_has_publish_commands_and_results_but_not_the_start_of_each
         "pub did not withdraw the release from index",
         "pub reported a withdrawal from index",
     ]
+
+
+@pytest.mark.parametrize(
+    ("outcome", "hours", "expected"),
+    [("staged", 0, ["finish-delivery"]), ("submitted", 1, []), ("submitted", 2, ["finish-delivery"])],
+)
+def test_a_staged_or_late_upload_is_a_duty_until_a_hold(
+    outcome: str, hours: int, expected: list[str]
+) -> None:
+    org = org_with_findings(**with_targets())
+    request = org.release()
+    report(org, request, "started delivered", "deployer", "site")
+    report(org, request, f"started {outcome}")
+    org.wait(hours * HOUR)
+    assert [step.action for step in org.record().next_steps] == expected
+    org.release(action="hold")
+    assert org.record().next_steps == ()
+
+
+@pytest.mark.parametrize("is_noticed", [True, False])
+def test_a_withdrawal_by_hand_is_a_duty_until_it_is_noticed_or_a_week_has_passed(is_noticed: bool) -> None:
+    org = org_with_findings(**with_targets())
+    request = org.release()
+    report(org, request, "started delivered")
+    org.wait(40 * DAY)
+    org.release(action="revoke")
+    assert find_unfinished_versions(org.state, org.store, at=org.now) == []
+
+    report(org, request, "not-withdrawn")
+    assert find_unfinished_versions(org.state, org.store, at=org.now) == [("widget", "1.0")]
+    assert [(step.action, step.targets) for step in org.record().next_steps] == [("withdraw", ("index",))]
+
+    if is_noticed:
+        report(org, request, "withdrawn")
+    else:
+        org.wait(7 * DAY)
+    assert org.record().next_steps == ()

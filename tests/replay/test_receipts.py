@@ -54,6 +54,7 @@ def test_the_limit_on_receipts_leaves_room_for_a_withdrawal(monkeypatch: pytest.
     request = org.release()
     assert report(org, request, "started failed started failed") == OK
     assert report(org, request, "started") == "receipt.too_many"
+    assert report(org, request, "submitted") == report(org, request, "staged") == "receipt.too_many"
     assert report(org, request, "not-withdrawn not-withdrawn withdrawn") == OK
     assert report(org, request, "withdrawn") == "receipt.too_many"
     assert report(org, request, "started", "deployer", "site") == OK

@@ -618,3 +618,46 @@ def test_an_emergency_is_predicted_to_wait_if_the_machine_witness_is_blocked() -
 
     blocked = replace(org.state, blocked=frozenset({key("pub/witness").id}))
     assert DeliveryReason.WITNESS in predict_emergency(draft, blocked).values()
+
+
+@pytest.mark.parametrize("outcome", ["submitted", "staged"])
+def test_a_submitted_version_counts_as_higher_but_is_no_fallback(outcome: str) -> None:
+    org = publishing_org()
+    report(org, org.release("2.0"), f"started {outcome}")
+    assert not is_latest(org.release(), INDEX, org.state, org.store, at=org.now)
+    assert find_latest_valid(INDEX, org.state, org.store, at=org.now) is None
+
+
+def test_a_submitted_release_is_uploaded_again_only_after_a_recent_go_ahead() -> None:
+    org = publishing_org()
+    request = org.release()
+    for _ in range(2):
+        report(org, request, "started submitted")
+        assert status(org, request) == "submitted"
+        publish(org, request)
+        assert status(org, request) == "submitted due"
+    org.wait(3 * HOUR)
+    assert status(org, request) == "submitted"
+    publish(org, request)
+    org.release(action="hold")
+    assert status(org, request) == "submitted held"
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "minutes"),
+    [
+        ("failed started refused", None),
+        ("started submitted delivered", None),
+        ("started", 150),
+        ("started failed", 120),
+        ("started staged submitted", 120),
+        ("started delivered withdrawn started submitted", 120),
+    ],
+)
+def test_an_upload_that_was_never_served_may_appear_for_two_hours(outcomes: str, minutes: int | None) -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, outcomes)
+    expected = org.now + minutes * MINUTE if minutes else None
+    org.release(action="revoke")
+    assert delivery(org, request).hidden_until == expected

@@ -61,3 +61,14 @@ def test_a_list_shows_the_most_urgent_delivery_of_each_release() -> None:
         ✓ widget@1.0  approved; reported delivered
         ! widget@1.1  approved; delivery refused
         """)
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "may_be_public"),
+    [("failed", False), ("started refused", False), ("started failed", True), ("started failed " * 3, True)],
+)
+def test_a_failed_attempt_says_whether_files_may_be_public(outcomes: str, may_be_public: bool) -> None:
+    org = org_with_findings(**with_targets())
+    report(org, org.release(), outcomes)
+    _, text = describe_delivery(org.record().deliveries[0])
+    assert text.endswith("some files may be public") is may_be_public

@@ -6,9 +6,11 @@ add a kind of target, add such a script. The scripts decide nothing about approv
 checked the release and its files. Every script keeps the same promises:
 
 * It is idempotent, because a publisher can crash after an upload and then run the script again.
-* It exits with 0 only if the target has the approved bytes. If the version exists with other content, it
-  changes nothing, lists the differences, and says what a person must decide.
+* It exits with 0 only if the target serves the approved bytes. If the version exists with other content,
+  it changes nothing, lists the differences, and says what a person must decide.
 * It exits with 65 only if it changed nothing, because a refused release is not expected at the target.
+* It leaves long waits to the publisher, by exiting with 75 or 76. The publisher then runs it again with
+  ``QUORUMSEAL_CHECK=1``, and it uploads nothing. ``docs/how-to/publisher.md`` lists all exit codes.
 * It takes credentials from the upload tool's own configuration, and never from its arguments.
 
 Shell scripts start by reading ``common.sh``. The variable ``QUORUMSEAL_PYTHON`` names the Python that

@@ -113,3 +113,24 @@ def test_all_members_are_notified_of_a_revoked_release_at_a_removed_target(is_re
         notifier.dispatch(MINUTE)
         step()
     assert "Revoked, but not withdrawn from index: widget 1.0" in notifier.dispatch(MINUTE)
+
+
+@pytest.mark.parametrize(("outcome", "minutes"), [("staged", 1), ("submitted", 121)])
+def test_approvers_are_reminded_daily_of_an_upload_that_is_not_served(outcome: str, minutes: int) -> None:
+    org, notifier, request = approved()
+    report(org, request, f"started {outcome}")
+    assert notifier.dispatch(minutes * MINUTE) == {"Action needed: widget 1.0": APPROVERS}
+    for _ in range(2):
+        assert notifier.dispatch(HOUR) == {}
+        assert notifier.dispatch(DAY) == {"Still not served by index: widget 1.0": APPROVERS}
+    report(org, request, "delivered")
+    notifier.dispatch(MINUTE)
+    assert notifier.dispatch(DAY) == {}
+
+
+def test_members_are_told_not_to_approve_the_stage_of_a_release_that_is_being_stopped() -> None:
+    org, notifier, request = approved()
+    report(org, request, "started staged")
+    notifier.dispatch(MINUTE)
+    org.submit_request(action="hold")
+    assert "Do not let index publish widget 1.0" in notifier.dispatch(MINUTE)

@@ -33,7 +33,13 @@ class Publisher:
             (directory / "files" / name).write_bytes(content)
 
     def run(
-        self, request: Request, *, tamper: str = "", exit_code: int = 0, names: tuple[str, ...] = (*FILES,)
+        self,
+        request: Request,
+        *,
+        tamper: str = "",
+        exit_code: int = 0,
+        names: tuple[str, ...] = (*FILES,),
+        check: str = "",
     ) -> CommandResult:
         """Run the command. ``tamper`` is a shell command that changes the signing host's unpacked answer."""
         Path(BUNDLE).write_bytes(self.site.org.bundle(request))
@@ -45,7 +51,7 @@ class Publisher:
         deliver = shlex.join(["sh", "-c", f'sha256sum "$@" >delivered; exit {exit_code}', "sh"])
         paths = {"BUNDLE": BUNDLE, "STATUS": "status.json", "TRUST": "trust.json", "FILES": "files"}
         variables = {f"QUORUMSEAL_{name}": str(self.directory / path) for name, path in paths.items()}
-        variables |= {"QUORUMSEAL_PRODUCT": "widget", "QUORUMSEAL_VERSION": "1.0"}
+        variables |= {"QUORUMSEAL_PRODUCT": "widget", "QUORUMSEAL_VERSION": "1.0", "QUORUMSEAL_CHECK": check}
         words = [
             "signed",
             str(self.saved.parent),
@@ -77,6 +83,17 @@ def test_a_retry_delivers_the_saved_files_without_signing_again(publisher: Publi
         assert publisher.run(request, exit_code=exit_code).exit == exit_code
         assert Path("delivered").read_text() == first
         assert Path("started").read_text() == signed
+
+
+def test_a_check_passes_on_the_saved_files_and_never_signs(publisher: Publisher) -> None:
+    request = publisher.site.release()
+    assert publisher.run(request, check="1").exit == 1
+    assert not publisher.saved.exists()
+
+    assert publisher.run(request, exit_code=75).exit == 75
+    uploaded = Path("delivered").read_text()
+    assert publisher.run(request, check="1").exit == 0
+    assert Path("delivered").read_text() == uploaded
 
 
 def test_saved_files_that_no_longer_verify_are_signed_again(publisher: Publisher) -> None:
