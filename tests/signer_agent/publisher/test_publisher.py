@@ -2,9 +2,7 @@
 """Tests of the publisher's workers, with real commands and a coordinator in memory that can misbehave."""
 
 import errno
-import io
 import os
-import threading
 from collections.abc import Callable, Iterator
 from datetime import timedelta
 from pathlib import Path
@@ -14,117 +12,22 @@ import pytest
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.kernel.documents import Subject
-from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.record.severity import Severity
-from quorumseal.rpc.transport import ArtifactChunk, PublishedRelease
 from quorumseal.statements.notes import Receipt
-from quorumseal.terminal.screen import Screen
-from signer_agent.agent import Agent
 from signer_agent.home.home import TargetCommands
 from signer_agent.publisher import delivery_attempt, publisher, write_access
 from signer_agent.service import doctor_checks
 from signer_agent.signing.statements import now
-from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, open_agent_factory
-from tests.harness.documents import GOOD, HOUR, subject
+from tests.harness.agents import branch_of, code_of, open_agent_factory
+from tests.harness.documents import HOUR, subject
 from tests.harness.key_shares import with_threshold_keys
-from tests.harness.waiting import join_thread
 from tests.release_key.harness import listing
 from tests.rules.delivery_helpers import INDEX, SIGNERS, SITE, notes_with, publish, release_again, status
+from tests.signer_agent.publisher.in_memory_publisher import TARGET, WITHDRAW, PublisherHarness, join_worker
 
 pytestmark = pytest.mark.slow
-
-DELIVER = 'echo "deliver $QUORUMSEAL_VERSION $(cat "$@")${QUORUMSEAL_LATEST+ as latest}" >>"$0"'
-WITHDRAW = 'echo "withdraw $QUORUMSEAL_VERSION" >>"$0"'
-TARGET = replace(INDEX, files=("*",))
-
-
-class Coordinator(FakeTransport):
-    """Also serves bundles, and calls ``during_download`` whenever the publisher downloads a file."""
-
-    during_download: Callable[[], object] = staticmethod(lambda: None)
-
-    def get_published(self, request: str | None) -> PublishedRelease:
-        bundle = self.org.bundle(replace(self.org.draft(), digest=request)) if request else b""
-        return PublishedRelease(bundle_name="", bundle=bundle, status=self.org.status_file(), places=())
-
-    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
-        self.during_download()
-        return super().get_artifact(sha256, offset)
-
-
-class PublisherHarness:
-    """A publisher whose commands append a line to a file."""
-
-    def __init__(self, agents: AgentFactory, directory: Path) -> None:
-        self.link = agents.link = Coordinator(agents.org)
-        self.link.take = self._submit
-        self.agents = agents
-        self.org = agents.org
-        self.home = agents.home("pub")
-        self.org.now = now() - HOUR
-        self.ledger = directory / "ledger"
-        self.printed = io.StringIO()
-        self.ledger.touch()
-        self.configure()
-        self.restart()
-
-    def _submit(self, envelope: Envelope) -> None:
-        self.org.now = max(self.org.now, now())
-        self.org.submit(envelope)
-
-    def configure(self, command: str = DELIVER, withdraw: str = WITHDRAW, name: str = "index") -> None:
-        deliver, remove = (("sh", "-c", script, str(self.ledger)) for script in (command, withdraw))
-        settings = self.home.read_settings()
-        commands = TargetCommands(command=deliver, withdraw=remove if withdraw else ())
-        self.home.write_settings(replace(settings, publish={**settings.publish, name: commands}))
-
-    def restart(self) -> None:
-        self.publisher = publisher.Publisher(lambda: Agent(self.home, self.link), Screen(self.printed))
-
-    def stored(self, content: bytes, name: str = "widget.tar.gz") -> tuple[Subject]:
-        self.link.artifacts[subject(name, content).digest.sha256] = content
-        return (subject(name, content),)
-
-    def release(self, version: str = "1.0", action: str = "release") -> Request:
-        self.org.now = min(self.org.now, now())  # Each request adds a minute, and agents read the real clock.
-        return self.org.release(
-            version, action, artifacts=self.stored(GOOD if version == "1.0" else version.encode())
-        )
-
-    def step(self) -> bool:
-        """Run one round of ``agent run``, and return whether an attempt is running."""
-        with Agent(self.home, self.link) as agent:
-            agent.sync()
-            self.publisher.start_due(agent)
-        return self.publisher.is_busy
-
-    def work(self) -> list[str]:
-        """Run until nothing is due, and return the new lines that the commands have written."""
-        for _ in range(20):
-            if not self.step():
-                lines = self.ledger.read_text().splitlines()
-                self.ledger.write_text("")
-                return lines
-            join_worker()
-        raise AssertionError("the publisher does not come to rest")
-
-    def outcomes(self, request: Request) -> str:
-        return " ".join(
-            receipt.outcome for receipt in self.org.ceremony_state_of(request).declarations(Receipt)
-        )
-
-    @property
-    def text(self) -> str:
-        return " ".join(self.printed.getvalue().split())
-
-
-def join_worker(name: str = "index") -> None:
-    for thread in threading.enumerate():
-        if thread.name == name:
-            join_thread(thread)
 
 
 @pytest.fixture

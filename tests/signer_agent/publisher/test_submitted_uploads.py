@@ -14,7 +14,7 @@ from signer_agent.signing.statements import now
 from tests.harness.agents import open_agent_factory
 from tests.harness.documents import HOUR, MINUTE
 from tests.rules.delivery_helpers import SECOND, SIGNERS, notes_with, publish, release_again, status
-from tests.signer_agent.publisher.test_publisher import TARGET, PublisherHarness, join_worker
+from tests.signer_agent.publisher.in_memory_publisher import TARGET, PublisherHarness, join_worker
 
 pytestmark = pytest.mark.slow
 

@@ -2,6 +2,7 @@
 """Tests the order in which a publisher retries images whose signatures wait for key share holders."""
 
 from contextlib import nullcontext
+from threading import Event
 from types import SimpleNamespace
 from typing import Any
 
@@ -33,7 +34,7 @@ def test_waiting_images_are_reported_once_and_do_not_starve_a_signed_release(
         "draw_error": errors.append,
         "load_ceremony": lambda _, request: SimpleNamespace(release=request),
         "deliveries_of": lambda ceremony, *_, **__: [SimpleNamespace(request=ceremony.release, **due)],
-        "DeliveryAttempt": lambda _, own, __: SimpleNamespace(deliver=lambda: deliver(own.request)),
+        "DeliveryAttempt": lambda _, own, *__: SimpleNamespace(deliver=lambda: deliver(own.request)),
     }
     for name, substitute in substitutes.items():
         monkeypatch.setattr(publisher, name, substitute)
@@ -45,7 +46,7 @@ def test_waiting_images_are_reported_once_and_do_not_starve_a_signed_release(
     agent: Any = SimpleNamespace(history=None, state=None, settings=settings)
 
     while len(attempts) < 30 and (delivery := worker._find_due(agent, target)):
-        worker._attempt(delivery)
+        worker._attempt(delivery, Event())
         worker._unfinished.pop("signed" if "signed" in attempts else "", None)
 
     assert "signed" in attempts
