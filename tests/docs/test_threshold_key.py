@@ -34,7 +34,7 @@ def answer(running: RunningExample, *answers: str) -> str:
 
 
 def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team: ProcessOrg) -> None:
-    for program in ("cosign", "crane", "gpg", "gpgv"):
+    for program in ("cosign", "crane", "gpgv"):
         require(program)
     guide = Guide("tutorials/threshold-signature.md", team)
     directory = team.computer("you")
@@ -71,7 +71,7 @@ def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team
     for command in ("request", "approve", "approve"):
         answer(guide.start("you", f"quorumseal {command}"), "yes")
     eventually(lambda: re.search("Delivered|Could not deliver", agents[-1].printed))
-    for command in ("quorumseal fetch", "cp", "cp", "gpg ", "gpgv", "sha256sum"):
+    for command in ("quorumseal fetch", "cp", "cp", "gpgv", "sha256sum"):
         guide.run("you", command)
     for command in ("trusted-root", "verify-blob-attestation", "verify"):
         guide.run("you", f"cosign {command}")
