@@ -30,6 +30,7 @@ def advise(row: Row) -> str:
         sentences.append(
             "Delete the file on the index's website, because pip installs a yanked file for a pinned version."
         )
+        sentences.append("Never use its version for a new release.")
     elif not row.item.is_withdrawn:
         sentences.append("Deprecate the version, although it then remains installable.")
     return " ".join(sentences)

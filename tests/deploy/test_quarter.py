@@ -230,7 +230,7 @@ def ship_a_hotfix_on_saturday(quarter: Quarter) -> None:
     quarter.advance_to(5, "Saturday")
     quarter.push("alice", "1.2.1")
     declared = quarter.run("alice", "break-glass widget@1.2.1 --reason 'Logins fail.'", "yes")
-    location = "pypi:widget https://pypi.acme.example/simple"
+    location = f"pypi:widget {quarter.acme.index.url}/simple"
     assert f"To widget-pypi ({location}). An upload cannot be undone." in declared.text
     approved = quarter.run("bob", suggested(declared, "approve"), "yes")
     assert re.search("will be published on .* unless someone vetoes it", approved.text)
@@ -334,8 +334,9 @@ def revoke_a_release(quarter: Quarter) -> None:
     # Unlike PyPI, pypiserver lets a command delete a version.
     form = "-F :action=remove_pkg -F name=widget -F version=$QUORUMSEAL_VERSION"
     delete = f"curl -fsS -u publisher:{PASSWORD} {form} {quarter.acme.index.url}"
-    with (quarter.team.computer("publisher") / ".quorumseal/agent.toml").open("a") as settings:
-        settings.write(f'withdraw = ["sh", "-c", "{delete}"]\n')
+    settings = quarter.team.computer("publisher") / ".quorumseal/agent.toml"
+    withdraw = f'withdraw = ["sh", "-c", "{delete}"]'
+    settings.write_text(re.sub("(?m)^withdraw = .*", withdraw, settings.read_text()))
     quarter.approve("1.5", suggested(quarter.push("dave", "1.5"), "approve"), "dave", "bob", "carol")
     assert quarter.pip_install() == "1.5"
     quarter.verify("1.5")

@@ -98,15 +98,16 @@ def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> N
     server = team.computer("publisher")
     directory = Guide("how-to/publish-targets.md#A directory or web server", team)
     join(team, guide, "publisher", f"INVITATION {team.code_option()} --yes")
-    write_policy(team, tables=guide.block("toml"))
-    guide.run("alice", "quorumseal policy edit")
-    team.sign_proposal("bob")
-    change_policy(team, directory.block("toml"))
     downloads = team.computer("downloads")
     with (server / ".quorumseal/agent.toml").open("a") as settings:
         settings.write(guide.block("toml", 1))
         settings.write(directory.block("toml", 1).replace("/srv/downloads", str(downloads)))
     with running_pypiserver(team.computer("index")) as index:
+        write_policy(team, tables=guide.block("toml").replace("https://pypi.acme.example", index.url))
+        guide.run("alice", "quorumseal policy edit")
+        team.sign_proposal("bob")
+        change_policy(team, directory.block("toml"))
+        guide.values["https://pypi.acme.example"] = index.url
         index.log_in(server)
         team.spawn("publisher", "agent run")
         eventually(lambda: team.run("publisher", "doctor", exit_code=None).exit == 0)
@@ -148,7 +149,12 @@ def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
         server, "git init -q work && git -C work commit -q --allow-empty -m relay && git clone -q --bare work"
     )
     arguments = tomllib.loads(guide.block("toml"))["publish"]["widget-pypi"]["command"][1:-1]
-    assert guide.block("text") in run_target(server, *arguments, server / "work.git", build_wheel(server)).out
+    with running_pypiserver(team.computer("index")) as index:
+        location = f"pypi:widget {index.url}/simple"
+        result = run_target(
+            server, *arguments, server / "work.git", build_wheel(server), QUORUMSEAL_LOCATION=location
+        )
+    assert guide.block("text") in result.err
     assert shell(server, "git -C work.git tag") == "widget@1.0.0"
 
 

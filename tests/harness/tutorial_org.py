@@ -77,7 +77,7 @@ def following_tutorial(team: ProcessOrg) -> Iterator[TutorialOrg]:
     server = team.computer("publisher")
     with issuing() as issuer, running_pypiserver(team.computer("index"), "-a", "update", "-v") as index:
         init = deployment.init_command(_arguments_after("docker compose run --rm init"))
-        shown = team.run(OPERATOR, init).out
+        shown = team.run(OPERATOR, init.replace("https://pypi.acme.example", index.url)).out
         workflow = shown.partition("release.yml:\n")[2].partition("\n○ Before you commit")[0]
         policy = team.computer(OPERATOR) / "quorumseal-coordinator/policy.toml"
         policy.write_text(

@@ -20,6 +20,7 @@ variables and appends its files. Configure it in the publisher's agent.toml:
 
   [publish.widget-pypi]
   command = ["quorumseal-target", "pypi", "widget"]
+  withdraw = ["quorumseal-target", "pypi", "--withdraw", "widget"]
 
 Exit code 65 means that the release was refused and nothing was changed.
 """

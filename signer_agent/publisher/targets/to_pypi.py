@@ -232,7 +232,7 @@ def _deliver(repository: Repository, index: IndexReader, packages: list[PackageF
             comparison = index.compare(packages)
         except (requests.RequestException, UnreadableIndexError) as error:
             cause = _describe_error(error, index)
-            _exit(_SUBMITTED, f"Every file was uploaded, but could not be compared yet. {cause}")
+            _exit(_SUBMITTED, f"Waiting: Every file was uploaded, but could not be compared yet. {cause}")
     _report_delivery(index, comparison)
 
 
@@ -241,9 +241,11 @@ def _report_delivery(index: IndexReader, comparison: Comparison) -> NoReturn:
     if comparison.differences:
         _exit(_GAVE_UP, f"Failed: {_describe_differences(comparison)}")
     if not comparison.is_complete:
-        _exit(_SUBMITTED, f"The index does not serve all of {release} yet.")
+        _exit(_SUBMITTED, f"Waiting: The index does not serve all of {release} yet.")
     if comparison.is_yanked:
-        _exit(_AWAITS_PERSON, f"{release} is yanked. An owner must undo that on the index's website.")
+        _exit(
+            _AWAITS_PERSON, f"Waiting: {release} is yanked. An owner must undo that on the index's website."
+        )
     _exit(0, f"The index serves {release} with the approved bytes.")
 
 
@@ -255,7 +257,9 @@ def _report_withdrawal(index: IndexReader) -> NoReturn:
         _exit(_ABSENT, f"The index does not have {release}.")
     if all(file.is_yanked for file in files):
         _exit(0, f"The index shows {release} as yanked.")
-    _exit(_AWAITS_PERSON, f"The index still serves {release}. An owner must yank or delete it there.")
+    _exit(
+        _AWAITS_PERSON, f"Waiting: The index still serves {release}. An owner must yank or delete it there."
+    )
 
 
 def _read_pypirc(section: str) -> Repository:
