@@ -213,8 +213,11 @@ def _compare_requirements(release: requests.Response, packages: Sequence[Package
         approved = {Requirement(text) for text in package.metadata.get("requires_dist", ())}
         mismatches.append(stored ^ approved)
     if stored and all(mismatches):
-        names = ", ".join(sorted(str(requirement) for requirement in min(mismatches, key=len)))
-        differences.append(f"The index adds or omits the dependencies {names[:_MAX_QUOTED_CHARS]!a}.")
+        closest = min(mismatches, key=lambda mismatch: len(mismatch & stored))
+        for verb, requirements in (("adds", closest & stored), ("omits", closest - stored)):
+            names = ", ".join(sorted(str(requirement) for requirement in requirements))
+            if names:
+                differences.append(f"The index {verb} the dependencies {names[:_MAX_QUOTED_CHARS]!a}.")
     return differences
 
 

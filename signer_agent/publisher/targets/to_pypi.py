@@ -265,9 +265,14 @@ def _report_withdrawal(index: IndexReader) -> NoReturn:
 def _read_pypirc(section: str) -> Repository:
     try:
         settings = Settings(repository_name=section, non_interactive=True, disable_progress_bar=True)
-        return settings.create_repository()
+        repository = settings.create_repository()
     except TwineException as error:
         _exit(_FAILED, f"Failed: Check the [{section}] section of ~/.pypirc. twine says: {error}")
+
+    # Without the slash, PyPI answers most uploads with 400, as if it had rejected the file for good.
+    if repository.url.endswith("/legacy"):
+        repository.url += "/"
+    return repository
 
 
 def main() -> None:

@@ -73,6 +73,9 @@ def running_fake_pypi() -> Iterator[FakePyPI]:
 
         def do_POST(self) -> None:
             body = self.rfile.read(int(self.headers["Content-Length"]))
+            if self.path == "/legacy":
+                self.respond(400, "POST body may not contain duplicate keys")
+                return
             self.respond(*index.upload(self.headers["Content-Type"], body))
 
         def respond(self, status: int, body: str | bytes) -> None:

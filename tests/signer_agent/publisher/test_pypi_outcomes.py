@@ -68,7 +68,8 @@ def test_another_spelling_of_the_requirements_or_the_location_is_accepted(
     ("requirements", "message"),
     [
         ({"requires_dist": ["gear>=2", "cog; extra == 'all'", "malware"]}, "'malware'"),
-        ({"requires_dist": ["gear>=2"]}, "adds or omits"),
+        ({"requires_dist": ["gear>=2"]}, "omits the dependencies 'cog;"),
+        ({"requires_dist": ["malware"]}, "adds the dependencies 'malware'."),
         ({"requires_python": "<3"}, "requires Python '<3'"),
     ],
 )
@@ -157,3 +158,13 @@ def test_a_withdrawal_counts_only_a_version_that_is_shown_as_yanked_or_absent(
     result = run_target(tmp_path, "pypi", "--withdraw", "widget")
     assert result.exit == code, result.text
     assert set(index.methods) == {"GET"}
+
+
+def test_an_upload_url_without_its_last_slash_does_not_cost_a_version(
+    index: FakePyPI, tmp_path: Path
+) -> None:
+    settings = tmp_path / ".pypirc"
+    settings.write_text(settings.read_text().replace("/legacy/", "/legacy"))
+    result = deliver(tmp_path)
+    assert result.exit == 0, result.text
+    assert list(index.files) == [WHEEL, SDIST]
