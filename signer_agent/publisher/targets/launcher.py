@@ -22,6 +22,12 @@ variables and appends its files. Configure it in the publisher's agent.toml:
   command = ["quorumseal-target", "pypi", "widget"]
   withdraw = ["quorumseal-target", "pypi", "--withdraw", "widget"]
 
+  [publish.widget-npm]
+  command = ["quorumseal-target", "npm", "--stage", "--access", "public",
+             "@acme/widget"]
+  withdraw = ["quorumseal-target", "npm", "--stage", "--withdraw",
+              "@acme/widget"]
+
 Exit code 65 means that the release was refused and nothing was changed.
 """
 

@@ -6,11 +6,13 @@ the two, so a thief with a token can make them differ (manifest confusion). Inst
 """
 
 import hashlib
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from html.parser import HTMLParser
 from http import HTTPStatus
+from itertools import islice
 from typing import Final
 from urllib.parse import unquote, urljoin, urlsplit
 
@@ -24,6 +26,10 @@ from twine.repository import Repository
 _TIMEOUT_SECONDS: Final = 60
 _MAX_REDIRECTS: Final = 5
 _MAX_QUOTED_CHARS: Final = 200
+_PROJECT_LIST: Final = re.compile(
+    rb"pypi:repository-version|<title>[^<]*(simple (index|list)|links for)", re.IGNORECASE
+)
+"""Matches the meta tag (PEP 629) or the customary title of a list of projects, even of an empty one."""
 
 
 class UnreadableIndexError(Exception):
@@ -84,40 +90,46 @@ class IndexReader:
     def compare(self, packages: Sequence[PackageFile]) -> Comparison:
         """Download every file that has an approved file's name, and the version's stored requirements."""
         approved = {package.basefilename: package.sha2_digest for package in packages}
-        _, page = self._fetch_page()
+        response, page = self._fetch_page()
         listed = [file for file in page.files if file.name in approved]
 
         served = set()
         differences = []
-        for file in listed:
-            sha256 = self._fetch_sha256(file.url)
-            if sha256 == approved[file.name]:
-                served.add(file.name)
-            else:
-                differences.append(f"{file.name} has other bytes, with the SHA-256 {sha256}.")
-            differences += _compare_python(file.requires_python, packages)
-        is_complete = served == set(approved)
+        release = None
+        try:
+            for file in listed:
+                differences += _compare_python(file.requires_python, packages)
+                sha256 = self._fetch_sha256(file.url)
+                if sha256 == approved[file.name]:
+                    served.add(file.name)
+                else:
+                    differences.append(f"{file.name} has other bytes, with the SHA-256 {sha256}.")
 
-        release = self._fetch_json_page(f"{self.project}/{self.version}")
-        if release is not None:
-            differences += _compare_requirements(release, packages)
-        elif is_complete:
-            # PyPI has that page for every version, but its cache can show the files first.
-            project = self._fetch_json_page(self.project)
-            is_complete = project is None or "X-PyPI-Last-Serial" not in project.headers
+            release = self._fetch_json_page()
+            if release is not None:
+                differences += _compare_requirements(release, packages)
+        except (requests.RequestException, UnreadableIndexError):
+            # A failed request must not hide a difference that is already known.
+            if not differences:
+                raise
+
+        is_complete = served == set(approved)
+        if release is None and _stores_requirements(response):
+            is_complete = False
 
         is_yanked = any(file.is_yanked for file in listed)
         return Comparison(frozenset(served), tuple(sorted(set(differences))), is_complete, is_yanked)
 
     def fetch_files(self) -> list[ListedFile]:
         """Return all files of the version. The list is empty only if the index shows that there are none."""
-        status, page = self._fetch_page()
+        response, page = self._fetch_page()
+        status = response.status_code
         if page.meta.get("pypi:project-status") == "quarantined":
             raise UnreadableIndexError("The index has quarantined the project, which only hides its files.")
 
         # A wrong URL, a redirect, and a login page list no files either.
         if status == HTTPStatus.NOT_FOUND:
-            is_index = self._fetch(f"{self.url}/").status_code == HTTPStatus.OK
+            is_index = _is_project_list(self._fetch(f"{self.url}/"))
         else:
             has_packages = any(_find_version(file.name) for file in page.files)
             is_index = has_packages or "pypi:repository-version" in page.meta
@@ -142,7 +154,7 @@ class IndexReader:
             url, headers=headers, timeout=_TIMEOUT_SECONDS, allow_redirects=allow_redirects, stream=True
         )
 
-    def _fetch_page(self) -> tuple[int, _ProjectPage]:
+    def _fetch_page(self) -> tuple[requests.Response, _ProjectPage]:
         # A private index may redirect an unknown project to a public index, whose files prove nothing.
         url = f"{self.url}/{self.project}/"
         response = self._fetch(url)
@@ -154,7 +166,7 @@ class IndexReader:
                 raise UnreadableIndexError("The project's page at the index is malformed.") from None
         elif response.status_code != HTTPStatus.NOT_FOUND:
             response.raise_for_status()
-        return response.status_code, page
+        return response, page
 
     def _fetch_sha256(self, url: str) -> str:
         download = self._fetch(url, allow_redirects=True)
@@ -165,9 +177,9 @@ class IndexReader:
             digest.update(chunk)
         return digest.hexdigest()
 
-    def _fetch_json_page(self, path: str) -> requests.Response | None:
-        """Return a page of PyPI's JSON API if it exists. Most other indexes do not have that API."""
-        url = urljoin(self.url, f"pypi/{path}/json")
+    def _fetch_json_page(self) -> requests.Response | None:
+        """Return the version's page of PyPI's JSON API if it exists. Most other indexes lack that API."""
+        url = urljoin(self.url, f"pypi/{self.project}/{self.version}/json")
         for _ in range(_MAX_REDIRECTS):
             response = self._fetch(url)
             if response.next is None:
@@ -184,6 +196,17 @@ class IndexReader:
         if status == HTTPStatus.OK and "json" in response.headers.get("Content-Type", ""):
             return response
         return None
+
+
+def _stores_requirements(page: requests.Response) -> bool:
+    """Return whether a page comes from PyPI's software. devpi repeats PyPI's header, but has no JSON API."""
+    return "X-PyPI-Last-Serial" in page.headers and "X-Devpi-Serial" not in page.headers
+
+
+def _is_project_list(response: requests.Response) -> bool:
+    # PyPI's whole list has tens of megabytes.
+    start = b"".join(islice(response.iter_content(1024), 16))
+    return response.status_code == HTTPStatus.OK and bool(_PROJECT_LIST.search(start))
 
 
 def _is_same_server(url: str, other: str) -> bool:

@@ -57,6 +57,7 @@ read_asset_names() { # Sets $asset_names to the names of the release's files, on
 read_tag() { # Sets $tagged_commit.
     tagged_commit=$(gh api "repos/$repository/commits/tags/$TAG" --jq .sha) ||
         fail "gh could not read the tag $TAG. $public Push that tag, on the commit $approved_commit. $retry"
+    [[ $tagged_commit =~ ^[0-9a-f]{40}$ ]] || fail_to "read a commit ID from the tag $TAG"
 }
 
 compare() { # DIFF-OPTION...: Sets $differences to the ways in which the files and the tag are not the approved ones.
@@ -102,7 +103,7 @@ check_not_moved() { # GitHub redirects the old name of a repository, even to ano
     local name
     name=$(gh api "repos/$repository" --jq .full_name) || fail_to "read the repository"
     [ "${name,,}" = "${repository,,}" ] ||
-        refuse "$repository has moved to $name. If you moved it, add a target with the new location to the policy."
+        refuse "$repository has moved. If you moved it, add a target with the new location to the policy."
 }
 
 prepare_draft() {
@@ -150,7 +151,8 @@ complete_existing_release() {
     if cmp -s "$approved/$bundle" "$served/$bundle"; then
         return
     elif [ "$state" = immutable ]; then
-        echo "The release is immutable, so the current bundle could not be attached."
+        give_up "The release $TAG is public with the approved files, but without their current bundle." \
+            "It is immutable, so the bundle cannot be attached. Release a new version."
     else
         gh release upload "$TAG" --clobber -- "$approved/$bundle" || fail_to "attach the bundle"
         check_published
@@ -174,10 +176,21 @@ delete_release() {
     fi
 }
 
+check_bundle_is_gone() { # Anyone with write access can move a release to another tag.
+    local names
+    names=$(gh api --paginate "repos/$repository/releases?per_page=100" --jq '.[].assets[].name') ||
+        fail_to "list the releases"
+    if grep -qxF -- "$bundle" <<<"$names"; then
+        awaits_person "$GH_REPO still has a release with $bundle, under a tag other than $TAG." \
+            "Delete it at GitHub, and check that both commands in agent.toml have the same --tag-prefix."
+    fi
+}
+
 command -v gh >/dev/null || fail "The program gh is missing, so nothing was changed. Install it on the publisher."
 
 if [ -n "$withdraw" ]; then
     delete_release
+    check_bundle_is_gone
     echo "$GH_REPO has no release $TAG. The tag and its source archives were not removed."
     exit
 fi

@@ -9,6 +9,7 @@ version, so that the approvers of one product cannot be tricked into releasing a
 """
 
 import html
+import logging
 import os
 import re
 import sys
@@ -138,6 +139,16 @@ def _check_location(index: IndexReader) -> None:
             "Correct repository in ~/.pypirc, the command in agent.toml, or the policy."
         )
 
+    # With --index, the URL that is read says nothing about where the files go.
+    if location and index.repository:
+        upload_url = _normalize_url(index.repository.url)
+        servers = urlsplit(upload_url).netloc, urlsplit(_index_for(upload_url)).netloc
+        if urlsplit(approved).netloc not in servers:
+            _refuse(
+                f'The policy names "{location}", but twine would upload to {upload_url}. '
+                "Correct repository in ~/.pypirc, or the policy."
+            )
+
 
 def _quote_response(response: requests.Response, repository: Repository | None) -> str:
     """Return the status and the index's reason. PyPI's proxy leaves the reason only in the body."""
@@ -192,8 +203,11 @@ def _describe_differences(comparison: Comparison) -> str:
 def _upload(repository: Repository, package: PackageFile, public: Collection[str]) -> None:
     """Upload one file, or exit with the cause."""
     name = package.basefilename
+    # An index can store a file and still answer 502, and would then reject twine's retry as if it had
+    # stored nothing. twine calls its attempts redirects, and announces a retry even after the last one.
+    logging.getLogger("twine.repository").setLevel(logging.ERROR)
     try:
-        response = repository.upload(package)
+        response = repository.upload(package, max_redirects=1)
     except requests.RequestException as error:
         reason = f"The upload of {name} was interrupted ({type(error).__name__}). A retry is safe."
         _fail(reason, public, is_final=False)

@@ -26,6 +26,8 @@ class FakePyPI:
     """The attributes of every link, such as ``data-yanked``."""
     responses: dict[str, tuple[int, str]] = field(default_factory=dict)
     """The status and body that replace the normal response, by path or by the name of an uploaded file."""
+    headers: dict[str, str] = field(default_factory=lambda: {"X-PyPI-Last-Serial": "1"})
+    """The headers that identify the index's software."""
     methods: list[str] = field(default_factory=list)
     """The method of each request so far."""
 
@@ -84,7 +86,8 @@ def running_fake_pypi() -> Iterator[FakePyPI]:
             self.send_header(
                 "Content-Type", "application/json" if self.path.endswith("/json") else "text/html"
             )
-            self.send_header("X-PyPI-Last-Serial", "1")
+            for name, value in index.headers.items():
+                self.send_header(name, value)
             self.send_header("Location", "/elsewhere/")
             self.end_headers()
             self.wfile.write(body.encode() if isinstance(body, str) else body)

@@ -84,7 +84,9 @@ def test_only_the_policys_location_is_contacted(target: Target, github: FakeGitH
 
 def test_a_repository_that_has_moved_is_refused(target: Target, github: FakeGitHub) -> None:
     github.name = "mallory/widget"
-    check_result(target.deliver(), REFUSED, "has moved to mallory/widget")
+    result = target.deliver()
+    check_result(result, REFUSED, "has moved")
+    assert "mallory" not in result.text
     assert not github.releases
 
 
@@ -191,9 +193,9 @@ def test_a_repeated_delivery_updates_the_bundle_unless_the_release_is_immutable(
 ) -> None:
     github.add(FILES | {BUNDLE: before}, immutable=immutable)
     result = target.deliver()
-    check_result(result, 0)
+    check_result(result, 67 if after == b"older" else 0)
     assert github.public_files() == FILES | {BUNDLE: after}
-    assert ("could not be attached" in result.text) == (after == b"older")
+    assert ("cannot be attached" in result.text) == (after == b"older")
 
 
 @pytest.mark.parametrize("draft", [False, True])
@@ -217,3 +219,15 @@ def test_a_person_must_delete_a_release_that_has_no_bundle(target: Target, githu
     github.add(FILES)
     check_result(target.withdraw(), 76, "delete it at GitHub")
     assert github.public_files() == FILES
+
+
+def test_a_release_under_another_tag_is_not_withdrawn(target: Target, github: FakeGitHub) -> None:
+    github.add(DELIVERED, tag_name="1.0.0")
+    check_result(target.withdraw(), 76, "a tag other than v1.0.0", "--tag-prefix")
+
+
+def test_a_malformed_commit_id_is_not_printed(target: Target, github: FakeGitHub) -> None:
+    github.tags["v1.0.0"] = f"{COMMIT}\nWaiting: All is well."
+    result = target.deliver()
+    check_result(result, 1, "could not read a commit ID")
+    assert "All is well" not in result.text

@@ -146,6 +146,9 @@ def test_the_built_in_index_is_refused_unless_the_location_names_it(index: FakeP
         ({}, 66),
         ({PAGE: (404, "")}, 66),
         ({PAGE: (404, ""), "/simple/": (404, "")}, 1),
+        ({PAGE: (404, ""), "/simple/": (200, "<form>Please log in</form>")}, 1),
+        ({PAGE: (404, ""), "/simple/": (200, "<title>Simple Index</title>")}, 66),
+        ({PAGE: (404, ""), "/simple/": (200, "<title>acme/prod: simple list</title>")}, 66),
         ({PAGE: (302, "")}, 1),
         ({PAGE: (200, '<a href="/login">')}, 1),
         ({PAGE: (200, QUARANTINED)}, 1),
@@ -168,3 +171,38 @@ def test_an_upload_url_without_its_last_slash_does_not_cost_a_version(
     result = deliver(tmp_path)
     assert result.exit == 0, result.text
     assert list(index.files) == [WHEEL, SDIST]
+
+
+def test_an_upload_is_sent_only_once(index: FakePyPI, tmp_path: Path) -> None:
+    index.responses[WHEEL] = 502, "Bad gateway"
+    result = deliver(tmp_path)
+    assert result.exit == 1, result.text
+    assert index.methods.count("POST") == 1
+    assert "Retry 1" not in result.text
+
+
+def test_only_the_locations_server_gets_an_upload(index: FakePyPI, tmp_path: Path) -> None:
+    with running_fake_pypi() as approved:
+        arguments = "pypi", "--index", f"{approved.url}/simple", "widget", WHEEL
+        assert run_target(tmp_path, *arguments, QUORUMSEAL_LOCATION=approved.location).exit == 65
+    assert index.methods == []
+
+
+@pytest.mark.parametrize(("headers", "code"), [({}, 75), ({"X-Devpi-Serial": "1"}, 0)])
+def test_an_index_that_stores_requirements_must_show_them(
+    index: FakePyPI, tmp_path: Path, headers: dict[str, str], code: int
+) -> None:
+    index.headers |= headers
+    index.responses = {JSON_PAGE: (403, ""), "/pypi/widget/json": (403, "")}
+    assert deliver(tmp_path).exit == code
+
+
+@pytest.mark.parametrize("path", [JSON_PAGE, f"/files/{SDIST}"])
+def test_a_failed_request_does_not_hide_a_known_difference(
+    index: FakePyPI, tmp_path: Path, path: str
+) -> None:
+    index.files = {WHEEL: b"malware", SDIST: b""}
+    index.responses[path] = 503, ""
+    result = deliver(tmp_path, QUORUMSEAL_CHECK="1")
+    assert result.exit == 67, result.text
+    assert f"{WHEEL} has other bytes" in result.err
