@@ -69,3 +69,17 @@ def test_removing_a_target_does_not_hide_a_revoked_release_that_is_still_there()
     org.change(notes=notes_with(SITE))
     org.release(action="revoke")
     assert explained(org)["deliveries"] == [STILL_THERE]
+
+
+@pytest.mark.parametrize(
+    ("after", "expected"), [("delivered", []), ("started delivered", [LATE.format("delivery")])]
+)
+def test_the_upload_of_an_emergency_keeps_its_start_after_the_ratification(
+    after: str, expected: list[str]
+) -> None:
+    org = auditable_org(**with_targets(break_glass=True))
+    report(org, org.release(action="break-glass"), "started submitted")
+    ratification = org.release()
+    org.release(action="hold")
+    report(org, ratification, after)
+    assert explained(org).get("deliveries", []) == expected
