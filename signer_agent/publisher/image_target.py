@@ -337,8 +337,14 @@ def main(arguments: list[str]) -> int:
             is_latest = bool(os.getenv("QUORUMSEAL_LATEST")) and not options.no_latest
             deliver(connect, options.repository, is_latest=is_latest)
     except QuorumsealError as error:
+        is_refusal = error.code in ("image.no_target", "image.tag_taken")
+        # The publisher quotes only the output that follows one of these labels.
+        if is_refusal:
+            sys.stderr.write("Refused: Nothing was changed.\n")
+        else:
+            sys.stderr.write("Failed: The command did not finish.\n")
         draw_error(error if isinstance(error, UserFacingError) else explain_to_member(error, ""))
-        return REFUSED if error.code in ("image.no_target", "image.tag_taken") else 1
+        return REFUSED if is_refusal else 1
     return 0
 
 
