@@ -2,8 +2,8 @@
 """Chooses the deliveries and withdrawals that a publisher's ``agent run`` makes, and runs them in threads.
 
 ``quorumseal.rules.delivery`` decides what is due, and ``delivery_attempt`` does it. Each target has one
-worker, which makes one attempt at a time, so a registry that hangs delays no other target. A worker keeps no
-state on disk. After a restart, the receipts in the log and in the agent's outbox say what is left to do.
+worker, which makes one attempt at a time, so a registry that hangs delays no other target. After a restart,
+the receipts in the log and in the agent's outbox say what is left to do.
 
 A worker repeats two things until they have a result: the check of a submitted upload, and a withdrawal. The
 delay between repeats doubles up to a limit. A repeat runs only while nothing else is due, and is stopped when
@@ -279,7 +279,7 @@ def _needs_check(delivery: Delivery) -> bool:
 def _delays_replacement(delivery: Delivery, *, at: datetime) -> bool:
     if delivery.state is DeliveryState.NOT_WITHDRAWN:
         # The replacement ends the repeats, which an upload that has yet to appear still needs.
-        may_appear = delivery.hidden_until is not None and at < delivery.hidden_until
+        may_appear = delivery.hidden_until is not None
         return may_appear or at < delivery.at + MAX_REPLACEMENT_WAIT
     return delivery.is_revoked
 

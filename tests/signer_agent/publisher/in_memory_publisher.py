@@ -4,7 +4,11 @@
 import io
 import threading
 from collections.abc import Callable
+from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
@@ -53,6 +57,7 @@ class PublisherHarness:
         self.org.now = now() - HOUR
         self.ledger = directory / "ledger"
         self.printed = io.StringIO()
+        self.offset = timedelta(0)
         self.ledger.touch()
         self.configure()
         self.restart()
@@ -96,6 +101,22 @@ class PublisherHarness:
                 return lines
             join_worker()
         raise AssertionError("the publisher does not come to rest")
+
+    def simulate_clock(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        """Give the agents a clock that ``work_after`` advances."""
+        start = now()
+
+        def read_clock(_zone: tzinfo) -> datetime:
+            self.offset += timedelta(milliseconds=1)
+            return start + self.offset
+
+        for module in "signing.statements", "agent", "replica.sync":
+            monkeypatch.setattr(f"signer_agent.{module}.datetime", SimpleNamespace(now=read_clock))
+
+    def work_after(self, delay: timedelta) -> list[str]:
+        self.offset += delay
+        self.org.now = now()
+        return self.work()
 
     def outcomes(self, request: Request) -> str:
         return " ".join(

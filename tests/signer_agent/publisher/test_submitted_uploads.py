@@ -3,14 +3,11 @@
 
 import os
 from collections.abc import Iterator
-from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from quorumseal.frozen import replace
-from signer_agent.signing.statements import now
 from tests.harness.agents import open_agent_factory
 from tests.harness.documents import HOUR, MINUTE
 from tests.rules.delivery_helpers import SECOND, SIGNERS, notes_with, publish, release_again, status
@@ -24,19 +21,12 @@ LOCATION = "pypi:widget https://pypi.acme.example/simple"
 class Site(PublisherHarness):
     """A publisher whose clock and exit codes a test controls."""
 
-    offset = timedelta(0)
-
     def answer(self, *, upload: int = 75, check: int = 75, withdraw: int = 66) -> None:
         self.configure(
             f'if [ "$QUORUMSEAL_CHECK" ]; then echo check >>"$0"; exit {check}; fi; '
             f'echo upload >>"$0"; exit {upload}',
             f'echo withdraw >>"$0"; exit {withdraw}',
         )
-
-    def work_after(self, delay: timedelta) -> list[str]:
-        self.offset += delay
-        self.org.now = now()
-        return self.work()
 
 
 @pytest.fixture
@@ -45,14 +35,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     with open_agent_factory(tmp_path, signers=SIGNERS, notes=notes) as agents:
         site = Site(agents, tmp_path)
         site.answer()
-        start = now()
-
-        def read_clock(_zone: tzinfo) -> datetime:
-            site.offset += timedelta(milliseconds=1)
-            return start + site.offset
-
-        for module in "signing.statements", "agent", "replica.sync":
-            monkeypatch.setattr(f"signer_agent.{module}.datetime", SimpleNamespace(now=read_clock))
+        site.simulate_clock(monkeypatch)
         yield site
 
 
@@ -130,8 +113,42 @@ def test_absence_counts_only_when_no_upload_can_appear(site: Site, upload: int, 
     site.release(action="revoke")
     assert site.work_after(119 * MINUTE) == ["withdraw"]
     assert ("withdrawn" in site.outcomes(request)) is is_at_once
-    site.work_after(2 * MINUTE)
+    site.work_after(121 * MINUTE)
     assert status(site.org, request) == "withdrawn"
+
+
+@pytest.mark.parametrize("earlier_answers", [(), (76,), (66, 76)])
+def test_the_two_hours_start_when_nothing_is_outstanding_and_survive_restarts(
+    site: Site, earlier_answers: tuple[int, ...]
+) -> None:
+    site.answer(upload=76)
+    request = site.release()
+    site.work()
+    site.release(action="revoke")
+    for exit_code in earlier_answers:
+        site.answer(withdraw=exit_code)
+        site.work_after(5 * MINUTE)
+
+    site.answer(withdraw=66)
+    for delay in 3 * HOUR, 119 * MINUTE, 2 * MINUTE:
+        assert status(site.org, request) != "withdrawn"
+        site.restart()
+        assert site.work_after(delay) == ["withdraw"]
+    assert status(site.org, request) == "withdrawn"
+
+
+def test_a_replacement_waits_for_the_scan_of_a_revoked_stage_that_was_approved_late(site: Site) -> None:
+    site.answer(upload=76, withdraw=76)
+    site.release()
+    site.work()
+    site.release(action="revoke")
+    site.work()
+    site.work_after(3 * HOUR)
+    site.answer(withdraw=66)
+    release_again(site.org, artifacts=site.stored(b"fixed"))
+    assert site.work_after(5 * MINUTE) == ["withdraw"]
+    site.answer(withdraw=0)
+    assert site.work_after(55 * MINUTE) == ["withdraw", "upload"]
 
 
 @pytest.mark.parametrize("exit_code", [66, 1])
