@@ -25,6 +25,7 @@ PARTS: Final = (
     "model",
     "npm",
     "recovery",
+    "registries",
     "searches",
     "signing-tools",
     "site",

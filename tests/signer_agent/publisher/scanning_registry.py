@@ -2,6 +2,7 @@
 """Imitates the public npm registry's malware scan, with a clock that the test supplies.
 
 An accepted version and its dist-tag stay hidden until the scan ends, and a second upload gets the status 409.
+The scan of a staged version starts when a maintainer approves it.
 """
 
 import json
@@ -12,6 +13,7 @@ from dataclasses import dataclass, field
 from threading import Lock
 from typing import Any
 from urllib.parse import unquote, urlsplit
+from uuid import uuid4
 
 from tests.harness.web import QuietHandler, http_server, page
 from tests.signer_agent.publisher.harness import PASSWORD, NpmRegistry, require
@@ -34,6 +36,8 @@ class ScanningRegistry:
     """An ``answer`` that every upload gets instead of being accepted."""
     requests: list[str] = field(default_factory=list)
     """The method of each request."""
+    stages: dict[str, Any] = field(default_factory=dict)
+    """The uploads that wait for a maintainer, by ID."""
     _scans: dict[str, tuple[float, Any]] = field(default_factory=dict)
     _versions: dict[str, Any] = field(default_factory=dict)
     _tags: dict[str, str] = field(default_factory=dict)
@@ -48,6 +52,10 @@ class ScanningRegistry:
         """Return the package's metadata, as an installer would get it now."""
         return json.loads(self.client.call(self.name))
 
+    def approve_stage(self) -> None:
+        _, upload = self.stages.popitem()
+        self._accept(upload)
+
     def respond(self, method: str, path: str, login: str, body: Any) -> list[bytes]:
         with self._lock:
             self.requests.append(method)
@@ -55,6 +63,8 @@ class ScanningRegistry:
             # The test's own client sends no token.
             if login not in {"", f"Bearer {PASSWORD}"} and (method != "GET" or path == "/-/whoami"):
                 return answer(401, {"error": "The token is not valid."})
+            if path.startswith("/-/stage"):
+                return self._respond_about_stages(path, body)
             if method == "GET":
                 return self._read(path)
 
@@ -68,6 +78,21 @@ class ScanningRegistry:
             else:
                 self._versions.update(body["versions"])
             return answer(200, {})
+
+    def _respond_about_stages(self, path: str, body: Any) -> list[bytes]:
+        if body:
+            stage = str(uuid4())
+            self.stages[stage] = body
+            return answer(201, {"stageId": stage})
+
+        items = []
+        for stage, upload in self.stages.items():
+            (version,) = upload["versions"]
+            (attachment,) = upload["_attachments"].values()
+            if path == f"/-/stage/{stage}/tarball":
+                return answer(200, b64decode(attachment["data"]))
+            items.append({"id": stage, "packageName": self.name, "version": version})
+        return answer(200, {"items": items, "total": len(items)})
 
     def _finish_scans(self) -> None:
         for version, (end, upload) in list(self._scans.items()):
@@ -111,7 +136,7 @@ def scanning_registry(name: str, clock: Callable[[], float]) -> Iterator[Scannin
             login = self.headers.get("Authorization", "")
             self.wfile.writelines(registry.respond(self.command, path, login, json.loads(data or "null")))
 
-        do_PUT = do_DELETE = do_GET
+        do_POST = do_PUT = do_DELETE = do_GET
 
     with http_server(Handler) as url:
         registry.url = url
