@@ -45,6 +45,8 @@ class PendingAction(StrEnum):
 
 REPEATING_ACTIONS: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
 """The actions that ``quorumseal request`` takes."""
+ACTIONS_AT_TARGET: Final = (PendingAction.FINISH_DELIVERY, PendingAction.WITHDRAW)
+"""The actions that a person takes at a registry, and not with a Quorumseal command."""
 
 
 class NextStep(Frozen, kw_only=False):

@@ -48,11 +48,17 @@ _INCOMPLETE: Final = (
 """The states whose descriptions alone would suggest that the target has nothing."""
 
 
+def has_failed(delivery: DeliveryRecord) -> bool:
+    """Return whether the publisher has stopped trying, because of a refusal or a failure."""
+    return delivery.reason in (DeliveryReason.REFUSED, DeliveryReason.FINAL_FAILURE, DeliveryReason.ATTEMPTS)
+
+
 def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     """Return the severity of a delivery, and a clause such as ``publisher will try again``."""
     severity, _, template = _TEXTS[delivery.state]
     if delivery.reason in (DeliveryReason.ATTEMPTS, DeliveryReason.FINAL_FAILURE):
         severity = Severity.WARNING
+        template = "{who} has stopped trying, because {reason}"
     elif delivery.state in NOT_YET_SERVED and delivery.reason:
         severity = Severity.WARNING
         template = "{who} has already submitted it, but {reason}, so do not let the registry publish it"
@@ -63,6 +69,8 @@ def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     text = template.format(who=delivery.publisher, reason=reason, at=time_text(delivery.at))
     if delivery.state is DeliveryState.PENDING and reason:
         text += f", because {reason}"
+    if has_failed(delivery) or delivery.state is DeliveryState.FAILED:
+        text += " (the cause is in the publisher's output)"
     if delivery.may_be_public and delivery.state in _INCOMPLETE:
         text += "; some files may be public"
     return severity, text
@@ -78,6 +86,9 @@ def delivery_summary(record: ReleaseRecord) -> str:
     """Return a few words about a release's most urgent delivery, or an empty string if none is expected."""
     states = {delivery.state for delivery in record.deliveries}
     for state, (_, summary, _) in _TEXTS.items():
-        if state in states:
-            return summary
+        if state not in states:
+            continue
+        if state is DeliveryState.NEEDS_PUBLISH and any(map(has_failed, record.deliveries)):
+            return "delivery failed"
+        return summary
     return ""

@@ -344,7 +344,7 @@ def revoke_a_release(quarter: Quarter) -> None:
     requested = quarter.run("carol", "revoke widget@1.5 --reason 'It garbles names.'", "yes")
     revoke = suggested(requested, "revoke").replace("TEXT", "'I reproduced it.'")
     assert "widget 1.5 is revoked" in quarter.run("bob", revoke, "yes").text
-    quarter.wait_for_publisher("Withdrew the revoked widget 1.5 from widget-pypi")
+    quarter.wait_for_publisher("The revoked widget 1.5 is withdrawn from widget-pypi")
     assert quarter.pip_install() == "1.4"
     assert "[release.revoked]" in quarter.verify("1.5", exit_code=4).text
     assert "! " not in quarter.verify("1.4").text

@@ -76,5 +76,5 @@ def test_goreleasers_files_are_published_after_approval_verified_and_withdrawn(
 
         for name in "alice", "bob":
             team.run(name, "revoke widget@1.0.0 --reason Backdoor. --yes")
-        publisher.wait_for("Withdrew the revoked widget 1.0.0 from widget-github")
+        publisher.wait_for("The revoked widget 1.0.0 is withdrawn from widget-github")
         assert not github.releases

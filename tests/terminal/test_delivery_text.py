@@ -9,8 +9,8 @@ from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
-from quorumseal.terminal.duty_text import next_commands
-from quorumseal.terminal.record_screen import draw_list, draw_next_steps
+from quorumseal.terminal.duty_text import next_commands, situation_text
+from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record
 from quorumseal.terminal.summary_line import Viewer
 from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import report, with_targets
@@ -59,7 +59,7 @@ def test_a_list_shows_the_most_urgent_delivery_of_each_release() -> None:
     records = [org.record("1.0"), org.record("1.1")]
     assert render(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
         ✓ widget@1.0  approved; reported delivered
-        ! widget@1.1  approved; delivery refused
+        ! widget@1.1  approved; delivery refused (see the publisher's output)
         """)
 
 
@@ -72,3 +72,24 @@ def test_a_failed_attempt_says_whether_files_may_be_public(outcomes: str, may_be
     report(org, org.release(), outcomes)
     _, text = describe_delivery(org.record().deliveries[0])
     assert text.endswith("some files may be public") is may_be_public
+
+
+@pytest.mark.parametrize("outcomes", ["started staged", "started submitted", "started failed"])
+def test_show_does_not_recommend_itself(outcomes: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorumseal.terminal.layout.PLAIN_WIDTH", 79)
+    org = org_with_findings(**with_targets())
+    report(org, org.release(), outcomes)
+    assert "quorumseal show" in render(lambda screen: draw_next_steps(screen, org.record(), CAROL))
+    assert "quorumseal show" not in render(lambda screen: draw_record(screen, org.record(), CAROL))
+
+
+@pytest.mark.parametrize("outcomes", ["started refused", "started failed " * 3])
+def test_a_failed_delivery_says_where_the_cause_is(outcomes: str) -> None:
+    org = org_with_findings(**with_targets())
+    report(org, org.release(), outcomes)
+    record = org.record()
+    assert "the cause is in the publisher's output" in describe_delivery(record.deliveries[0])[1]
+    assert "failed. The cause is in the publisher's" in situation_text(record.next_steps[0], record, CAROL)
+    assert next_commands(record, CAROL) == [
+        ("To retry delivering it once the cause is fixed:", "quorumseal publish widget@1.0")
+    ]

@@ -156,6 +156,8 @@ def _quote_response(response: requests.Response, repository: Repository | None) 
         body = next(response.iter_content(1 << 14), b"").decode(errors="replace")
     except requests.RequestException:
         body = ""
+    # Only the start of the body was read, so the closing tag may be missing.
+    body = re.sub(r"(?is)<(style|script)\b.*?(?:</\1\s*>|\Z)", " ", body)
     text = html.unescape(re.sub(r"<(title|h1)>[^<]*|</?[A-Za-z!][^<>]*>", " ", body))
     # PyPI starts with a general sentence about the status, which would crowd out the reason.
     text = re.sub(r"The server could not comply[^.]*\.", "", text).strip() or response.reason

@@ -42,3 +42,13 @@ def test_a_revoked_release_stands_out_after_its_target_was_removed() -> None:
         assert "Revoked not withdrawn" in dashboard.get("/releases").text
         assert "no publisher reported withdrawing it from index" in dashboard.get("/audit").text
         assert "Users may still get this release from index." in dashboard.get("/releases/widget/1.0").text
+
+
+def test_a_staged_upload_says_who_has_the_command() -> None:
+    org = org_with_findings(**with_targets())
+    report(org, org.release(), "started staged")
+    with showing(org) as dashboard:
+        assert "to finish its delivery at the registry" in dashboard.get("/releases").text
+        page = dashboard.get("/releases/widget/1.0").text
+    assert "with the stage ID, in the publisher's output. Approve only that stage." in page
+    assert "Next step" not in page

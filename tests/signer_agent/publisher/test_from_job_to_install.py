@@ -123,8 +123,8 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
         team.run("alice", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         publisher.wait_for(
             "The revoked widget 1.0.0 may still be at widget-pypi",
-            "Withdrew the revoked widget 1.0.0 from widget-npm",
-            "Withdrew the revoked widget 1.0.0 from widget-downloads",
+            "The revoked widget 1.0.0 is withdrawn from widget-npm",
+            "The revoked widget 1.0.0 is withdrawn from widget-downloads",
         )
         assert list((site / "widget").iterdir()) == []
         assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]

@@ -55,8 +55,8 @@ def set_up_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str])
 def wait_for(team: ProcessOrg, outcome: str) -> None:
     """Wait until the publisher reports the next result, which must start with ``outcome``."""
     home = team.computer("publisher")
-    results = "Delivered|Withdrew|Could not|Did not|may still be"
-    number = outcome == "Withdrew"
+    results = "Delivered|is withdrawn|Could not|Did not|may still be"
+    number = outcome == "is withdrawn"
     found = eventually(lambda: re.findall(results, (home / "agent.log").read_text())[number:])
     logs = [path.read_text() for path in (home / "agent.log", *home.glob(".quorumseal/publish/*/output.log"))]
     assert found[0] == outcome, "\n".join(logs)
@@ -66,7 +66,7 @@ def wait_for(team: ProcessOrg, outcome: str) -> None:
 def revoke(team: ProcessOrg) -> None:
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
     team.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
-    wait_for(team, "Withdrew")
+    wait_for(team, "is withdrawn")
 
 
 @pytest.fixture(params=["crane", "docker-registry"])

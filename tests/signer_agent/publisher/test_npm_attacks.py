@@ -184,7 +184,7 @@ def test_after_a_withdrawal_no_installer_gets_the_revoked_version_from_a_dist_ta
         run_program(team.computer("publisher"), "npm", "dist-tag", "add", "widget@1.1.0", "stable").exit == 0
     )
     revoke(team, "1.1.0")
-    publisher.wait_for("Withdrew the revoked widget 1.1.0 from npm")
+    publisher.wait_for("The revoked widget 1.1.0 is withdrawn from npm")
     assert set(installed(registry, team.computer("users")).values()) == {"1.0.0 with pad"}
     assert registry.install(team.computer("users") / "tag", "npm", "widget@latest") == "1.0.0 with pad"
     assert json.loads(registry.call("widget"))["dist-tags"] == {"latest": "1.0.0"}

@@ -97,6 +97,7 @@ def test_an_upload_that_pip_would_skip_is_not_delivered(
 @pytest.mark.parametrize(
     ("name", "response", "code", "message"),
     [
+        (WHEEL, (400, "<STYLE a=b>\np {}</style>Too large.<script>f()"), 65, "400 'Too large.'"),
         (WHEEL, (400, "<h1>400</h1>File too large.\x1b"), 65, r"400 'File too large.\x1b'"),
         (SDIST, (413, "File too large."), 67, "Release a new version"),
         (WHEEL, (400, "File already exists."), 1, "A retry is safe"),

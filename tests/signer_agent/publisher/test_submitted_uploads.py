@@ -175,6 +175,8 @@ def test_a_withdrawal_by_hand_is_noticed(site: Site) -> None:
     site.answer(withdraw=0)
     site.work()
     assert site.outcomes(request) == "started delivered not-withdrawn withdrawn"
+    assert "The revoked widget 1.0 is withdrawn from index." in site.text
+    assert "exited with code" not in site.text
 
 
 def test_a_command_gets_the_location_and_only_its_closing_message_is_quoted(site: Site) -> None:

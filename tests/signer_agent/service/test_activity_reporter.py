@@ -48,6 +48,8 @@ def test_receipts_do_not_repeat_the_status_of_a_release(agent_factory: AgentFact
     look()
     request = agent_factory.org.release()
     assert "widget 1.0 is approved" in look()
+    agent_factory.org.release("1.1")
+    assert "widget 1.1 is approved" in look()
     report(agent_factory.org, request, "started")
     assert "is approved" not in look()
 
