@@ -102,10 +102,17 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
     return package
 
 
-def _index_for(upload_url: str) -> str:
-    """PyPI accepts uploads at upload.HOST/legacy/ and serves HOST/simple/. Most others append simple/."""
+def _site_of(upload_url: str) -> str:
+    """Return the URL directly below which an index serves what is uploaded to ``upload_url``.
+
+    PyPI accepts uploads at upload.HOST/legacy/, and other indexes at the site itself or at its upload/.
+    """
     site = re.sub(r"//(?:upload\.)?([^/]+)/legacy$", r"//\1", upload_url.rstrip("/"))
-    return f"{site}/simple"
+    return site.removesuffix("/upload")
+
+
+def _index_for(upload_url: str) -> str:
+    return f"{_site_of(upload_url)}/simple"
 
 
 def _normalize_url(url: str) -> str:
@@ -142,8 +149,7 @@ def _check_location(index: IndexReader) -> None:
     # With --index, the URL that is read says nothing about where the files go.
     if location and index.repository:
         upload_url = _normalize_url(index.repository.url)
-        servers = urlsplit(upload_url).netloc, urlsplit(_index_for(upload_url)).netloc
-        if urlsplit(approved).netloc not in servers:
+        if approved.rpartition("/")[0] != _site_of(upload_url):
             _refuse(
                 f'The policy names "{location}", but twine would upload to {upload_url}. '
                 "Correct repository in ~/.pypirc, or the policy."

@@ -182,6 +182,15 @@ def test_an_upload_is_sent_only_once(index: FakePyPI, tmp_path: Path) -> None:
     assert "Retry 1" not in result.text
 
 
+def test_another_repository_on_the_locations_server_gets_no_upload(index: FakePyPI, tmp_path: Path) -> None:
+    private = f"{index.url}/private/simple"
+    arguments = "pypi", "--index", private, "widget", WHEEL
+    result = run_target(tmp_path, *arguments, QUORUMSEAL_LOCATION=f"pypi:widget {private}")
+    assert result.exit == 65
+    assert "twine would upload to" in result.err
+    assert index.methods == []
+
+
 def test_only_the_locations_server_gets_an_upload(index: FakePyPI, tmp_path: Path) -> None:
     with running_fake_pypi() as approved:
         arguments = "pypi", "--index", f"{approved.url}/simple", "widget", WHEEL

@@ -117,7 +117,7 @@ def test_absence_counts_only_when_no_upload_can_appear(site: Site, upload: int, 
     assert status(site.org, request) == "withdrawn"
 
 
-@pytest.mark.parametrize("earlier_answers", [(), (76,), (66, 76)])
+@pytest.mark.parametrize("earlier_answers", [(), (76,), (66, 76), (66, 1)])
 def test_the_two_hours_start_when_nothing_is_outstanding_and_survive_restarts(
     site: Site, earlier_answers: tuple[int, ...]
 ) -> None:
