@@ -91,6 +91,10 @@ def _draw(
     if rows:
         screen.line()
     draw_rows(screen, rows)
+    if query is QUERIES["signed-files"][0]:
+        screen.line()
+        screen.say(Severity.FACT, "Publishers report these files, so a missing row proves nothing.")
+        screen.say(Severity.FACT, "To see their hashes and release keys, add --csv.")
     draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
     screen.command("To check for rule violations and exceptions:", source.command("audit check"))

@@ -31,7 +31,6 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding, Findings, read_findings
 from quorumseal.record.severity import Severity
-from quorumseal.release_key.platform_statement import DerivationStatement
 from quorumseal.release_key.policy_receipts import PolicyReceipt
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.cosignatures import CosignatureNote, open_cosignature
@@ -51,6 +50,7 @@ from quorumseal.rules.proposals import (
 from quorumseal.statements import notes as statement_notes
 from quorumseal.statements import policy_settings
 from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.derivation import DerivationStatement, PlatformSigned
 from quorumseal.threshold.shares import combine_shares
 from tests.harness.key_shares import threshold_key
 from tests.harness.keys import key, secret
@@ -76,6 +76,7 @@ HEADINGS: Final[dict[type[JsonObject], str]] = {
     statement_notes.KeyBlock: "Key block",
     statement_notes.GoAhead: "Go-ahead",
     statement_notes.Receipt: "Receipt",
+    PlatformSigned: "Platform-signed files",
     CosignatureNote: "Cosignature note",
     Enrollment: "Enrollment",
     Proposal: "Proposal",

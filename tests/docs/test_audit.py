@@ -94,6 +94,6 @@ def test_the_guides_for_approvers_and_auditors_work_as_shown(team: ProcessOrg) -
 
 
 def test_the_reference_names_every_query_and_column() -> None:
-    named = set(re.findall("`([a-z_-]+)[ A-Z]*`", (DOCS / "reference/audit-queries.md").read_text()))
+    named = set(re.findall("`([a-z0-9_-]+)[ A-Z]*`", (DOCS / "reference/audit-queries.md").read_text()))
     queries = [query for query, _ in QUERIES.values()]
     assert {*QUERIES, *(column for query in queries for column in query.columns.split())} <= named

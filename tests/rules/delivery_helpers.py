@@ -5,19 +5,23 @@ from datetime import timedelta
 from typing import Any, Final
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
+from quorumseal.release_key.platform_statement import shorten_statement, write_statement
 from quorumseal.replay.log_state import revocations_of
 from quorumseal.rules.delivery import Delivery, deliveries_of
+from quorumseal.statements.derivation import PlatformSigned
 from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt
 from quorumseal.statements.policy_settings import AgentKey, Target
-from tests.harness.documents import ARTIFACT, signer
+from tests.harness.documents import ARTIFACT, signer, subject
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
-from tests.harness.keys import key
+from tests.harness.keys import key, secret
 from tests.rules.submission_helpers import declares
 
 SECOND: Final = timedelta(seconds=1)
 INDEX: Final = Target(name="index", product="widget", files=(ARTIFACT,), publisher="pub")
 SITE: Final = Target(name="site", product="widget", files=("*",), publisher="deployer")
+SIGNED_FILE: Final = subject("widget.exe", b"signed")
 SIGNERS: Final = (
     *POLICY.signers,
     *(signer(name, "publishers", machine=True) for name in ("deployer", "pub")),
@@ -67,6 +71,18 @@ def report(org: InMemoryOrg, request: Request, outcomes: str, by: str = "pub", t
         org.now += SECOND
         answers.append(declares(org, Receipt, by, request=request.digest, target=target, outcome=outcome))
     return answers[-1]
+
+
+def signed_list(request: Request, *files: Subject, by: str = "release") -> PlatformSigned:
+    """Return a key's list of the request's unchanged files, ``SIGNED_FILE``, and any further files."""
+    return shorten_statement(write_statement(request, (*request.artifacts, SIGNED_FILE, *files), secret(by)))
+
+
+def report_signed(org: InMemoryOrg, request: Request, signed: PlatformSigned, target: Target = INDEX) -> str:
+    """Report a delivery with a list of platform-signed files, and return the coordinator's answer."""
+    org.now += SECOND
+    fields = {"request": request.digest, "target": target.name, "outcome": DeliveryOutcome.DELIVERED}
+    return declares(org, Receipt, target.publisher or "", signed=signed, **fields)
 
 
 def release_again(org: InMemoryOrg, **changes: Any) -> Request:
