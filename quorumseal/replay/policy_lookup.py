@@ -4,6 +4,7 @@
 These functions do not verify signatures, because each policy entry was verified before it was stored.
 """
 
+from datetime import datetime
 from functools import lru_cache
 from typing import Final
 
@@ -133,6 +134,21 @@ def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:
         *(("agent", agent.name, agent.key) for agent in agent_keys_of(policy)),
         *(("release", RELEASE_KEY, listed.key) for listed in policy.release_keys),
     ]
+
+
+def listed_since(history: LogHistory, policy: Policy, root: Root) -> dict[str, datetime]:
+    """Return since when each key of the active policy has been listed without a break, by key ID."""
+    current = listed_key_ids(policy, root)
+    since: dict[str, datetime] = {}
+    for logged in policies_changing(history, *current):
+        listed = current & listed_key_ids(logged.policy, logged.root)
+        since = {key_id: since.get(key_id, logged.entry.at) for key_id in listed}
+    return since
+
+
+def listed_key_ids(policy: Policy, root: Root) -> set[str]:
+    """Return the IDs of the log key and of every root, signing, agent, and release key."""
+    return {key.id for _, _, key in listings_of(policy, root)} | {policy.log.key.id}
 
 
 def all_logs(history: LogHistory) -> list[LoggedPolicy]:

@@ -51,6 +51,9 @@ Your current key vouches for the new key, and remains valid until the policy
 administrators have added the new key to the policy. If your key was stolen,
 use "quorumseal key block" instead.
 
+Your agent key stays. To replace both keys, ask an administrator to run
+"quorumseal team reset NAME", and join again with a new --home directory.
+
 The new key is hybrid (post-quantum), and your agent key becomes hybrid too.
 To add a second key to your current classical key, specify it with --key."""
 
@@ -174,6 +177,11 @@ def _draw_enrolled(agent: Agent, screen: Screen, source: str, reply: Reply, *, i
     screen.say(Severity.WAITING, f"The new key is enrolled. It must be approved by {root_text(state.root)}.")
     screen.add("The administrators may call you to compare the fingerprints that their screens show.")
     screen.command("If their agents ask for a line from you, send them this one:", str(reply))
+    screen.command(
+        "Your agent key stays, so any copy of it can still read the log and confirm vetoes in your name. To"
+        " replace it too, join with a new --home directory after an administrator runs:",
+        f"quorumseal team reset {agent.settings.name}",
+    )
 
     if is_spare:
         screen.add(f"Store the spare key separately from this computer: {shell_quote(source)}")

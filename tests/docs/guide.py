@@ -36,6 +36,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.harness.process_org import MAX_COMMAND_SECONDS, ProcessOrg
+from tests.harness.waiting import eventually
 
 DOCS: Final = Path(__file__).resolve().parents[2] / "docs"
 
@@ -161,11 +162,28 @@ class RunningExample:
                 return
 
 
+def answer(running: RunningExample, *answers: str) -> str:
+    """Type the answers that a page gives in prose, one at each prompt, and return the command's output."""
+    answered = ""
+
+    def is_asking() -> bool:
+        is_new_prompt = running.printed != answered and running.printed.endswith(("cancel: ", "invitation: "))
+        return is_new_prompt or running.process.poll() is not None
+
+    for text in answers:
+        eventually(is_asking, "a prompt")
+        assert running.process.poll() is None, running.printed
+        answered = running.printed
+        running.type(text)
+    return running.finish()
+
+
 class Guide:
     """A page under ``docs/`` whose commands run on the computers of a ``ProcessOrg``."""
 
     def __init__(self, page: str, team: ProcessOrg) -> None:
         self.text = read_page(page)
+        self._page = page
         self._team = team
         self._unused = read_examples(self.text)
         self.values = {"coordinator.acme.example:7443": team.address}
@@ -208,6 +226,11 @@ class Guide:
             self._take(beginning)
         left = [example.command for example in self._unused if example.command.startswith("quorumseal ")]
         assert not left, f"The test did not run these commands of the page: {left}"
+
+    def skip_section(self, heading: str) -> None:
+        """Leave the commands of a top-level section to another test. Call this before running a command."""
+        other_sections = self.text.replace(read_page(f"{self._page}#{heading}"), "")
+        self._unused = read_examples(other_sections)
 
     def _install_trust_file(self, computer: str) -> None:
         """Copy the trust file that a test gave to a computer to the place where users keep it."""

@@ -90,6 +90,7 @@ def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg)
 
 def test_a_signer_moves_to_a_security_key(team: ProcessOrg, monkeypatch: pytest.MonkeyPatch) -> None:
     guide = Guide("how-to/signing-keys.md", team)
+    guide.skip_section("Rotate a team's keys on a schedule")  # test_key_rotation.py runs it.
     authenticator = ssh.find_authenticator()
     with ssh.running_agent(monkeypatch) as directory:
         team.environment["SSH_AUTH_SOCK"] = str(directory / "socket")

@@ -43,3 +43,24 @@ def test_a_release_key_is_created_in_vault(team: ProcessOrg, vault: VaultServer)
     guide.run("consumer", "quorumseal release-key create")
     # tests/keys/test_service_story.py runs these commands for a machine signer.
     guide.check_all_ran("quorumseal join", "quorumseal doctor", "quorumseal key rotate")
+
+
+def test_doctor_names_every_retired_key_file_but_no_waiting_or_spare_key(team: ProcessOrg) -> None:
+    def retired_files() -> set[str]:
+        return set(re.findall(r"\brm (\S+)", team.run("carol", "doctor").text))
+
+    team.create_organization()
+    current = str(team.computer("carol") / ".quorumseal/signing.key")
+    retired = set[str]()
+    for _ in range(2):
+        enrolled = team.run("carol", "key rotate --no-passphrase --yes --json").json
+        assert retired_files() == retired
+        team.run("alice", f"policy edit --renew --key {enrolled['reply']} --yes")
+        team.sign_proposal("bob")
+        retired.add(current)
+        current = enrolled["source"]
+
+    team.run("carol", "key rotate --spare --no-passphrase --yes")
+    assert retired_files() == retired
+    # Three signing keys, three agent keys, and the log key each have a date.
+    assert len(re.findall(r"since \d+ \w+ \d{4}", team.run("carol", "policy show --keys").text)) == 7

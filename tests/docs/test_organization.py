@@ -134,6 +134,7 @@ def test_no_one_is_asked_to_publish_a_status_file_that_has_a_url(team: ProcessOr
 
 def test_a_key_is_rotated(team: ProcessOrg) -> None:
     guide = Guide("how-to/signing-keys.md", team.create_organization())
+    guide.skip_section("Rotate a team's keys on a schedule")  # test_key_rotation.py runs it.
     guide.run("carol", "quorumseal key rotate", add="--no-passphrase")
     guide.run("alice", "quorumseal policy sign")
     guide.run("bob", "quorumseal policy sign")

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.docs.guide import Example, Guide, RunningExample
+from tests.docs.guide import Example, Guide, RunningExample, answer
 from tests.harness.ports import free_address
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.harness.threshold_org import PASSPHRASE, ThresholdOrg
@@ -15,22 +15,6 @@ from tests.harness.waiting import eventually
 from tests.signer_agent.publisher.harness import require
 
 pytestmark = [pytest.mark.slow, pytest.mark.deep("guides")]
-
-
-def answer(running: RunningExample, *answers: str) -> str:
-    """Type the answers that a page gives in prose, one at each prompt, and return the command's output."""
-    answered = ""
-
-    def is_asking() -> bool:
-        is_new_prompt = running.printed != answered and running.printed.endswith(("cancel: ", "invitation: "))
-        return is_new_prompt or running.process.poll() is not None
-
-    for text in answers:
-        eventually(is_asking, "a prompt")
-        assert running.process.poll() is None, running.printed
-        answered = running.printed
-        running.type(text)
-    return running.finish()
 
 
 def test_every_role_signs_a_file_and_an_image_and_two_administrators_cannot(team: ProcessOrg) -> None:
@@ -153,6 +137,7 @@ def test_holders_join_with_the_initial_signers_and_each_screen_leads_to_the_next
 
 def test_holders_are_added_later_and_sign_again_after_a_computer_is_replaced(team: ProcessOrg) -> None:
     guide = Guide("how-to/threshold-key.md", team.create_organization())
+    guide.skip_section("Protect the backups")  # The next test runs it.
     org = ThresholdOrg(team)
     passphrase = team.directory / "passphrase"
     passphrase.write_text("the passphrase of sec-1\n")
@@ -194,3 +179,34 @@ def test_holders_are_added_later_and_sign_again_after_a_computer_is_replaced(tea
 
     # The previous test creates the coordinator, and "join" ran twice above.
     guide.check_all_ran("quorumseal coordinator init", "quorumseal coordinator run", "quorumseal join")
+
+
+def test_any_two_of_three_people_can_test_a_backup_and_the_holder_still_signs(team: ProcessOrg) -> None:
+    require("ssss-split")
+    page = "how-to/threshold-key.md#Protect the backups"
+    org = ThresholdOrg(team.create_organization())
+    org.set_up()
+
+    splitting = Guide(page, team).start("bob", "ssss-split")
+    eventually(lambda: splitting.printed.endswith("characters: "))
+    splitting.type("the passphrase of sec-1")
+    first, second, third = re.findall(r"[123]-[0-9a-f]+", splitting.finish())
+
+    for pair in (first, second), (first, third), (second, third):
+        guide = Guide(page, team)
+        guide.values["1-..."], guide.values["3-..."] = pair
+        (recovered,) = re.findall("Resulting secret: (.*)", guide.run("bob", "ssss-combine"))
+        (team.computer("sec-1") / "recovered").write_text(recovered)
+        guide.run("sec-1", "quorumseal release-key share", add="--passphrase-file recovered")
+        guide.check_all_ran()
+
+    # The holder has the share already, which must not make a test with a wrong passphrase succeed.
+    (team.computer("sec-1") / "piece").write_text(first)
+    refused = team.run(
+        "sec-1", "release-key share --restore widget.share --passphrase-file piece", exit_code=None
+    )
+    assert refused.exit != 0
+    assert "passphrase" in refused.text
+
+    team.release("1.0")
+    assert (org.signatures("1.0") / "SHA256SUMS.asc").exists()
