@@ -142,7 +142,7 @@ def enroll(agent: Agent, invitation: Invitation, new_key: PrivateKey | None = No
     settings = agent.settings
     signing = []
     if settings.key:
-        signing.append(new_key or agent.open_signing_key())
+        signing.append(new_key or agent.open_unrecorded_key())
 
     enrollment = Enrollment(
         organization=settings.organization,

@@ -149,6 +149,10 @@ def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) ->
 def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, is_spare: bool) -> None:
     settings = replace(agent.settings, agent_key=agent_file)
     new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
+    if agent.signatures.is_checking(current.id) and not is_spare:
+        # Otherwise, a thief could use the new key unnoticed until its owner first does.
+        agent.signatures.start_checking(new_key.public.id, agent.history)
+
     agent_key = open_unencrypted_key(agent_file)
     enrollment = Enrollment(
         organization=settings.organization,
@@ -161,7 +165,7 @@ def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, 
 
     # If the current key only gains a second key, the hybrid signature includes the current key's signature.
     gains_second_key = current.id == new_key.public.id
-    vouchers = [] if gains_second_key else [agent.open_signing_key()]
+    vouchers = [] if gains_second_key else [agent.open_unrecorded_key()]
 
     # Save the new keys' locations first, because the enrollment may succeed even if the response is lost.
     if gains_second_key or not is_spare:

@@ -59,5 +59,7 @@ signed statement before it is sent, and resends it on later updates until it app
 longer have an effect. If a rejection is missing from the log, the agent warns the signer. Unlike the log, the
 outbox cannot be downloaded again if the file is lost.
 
+``own_signatures`` checks the opposite direction: what the log has from the owner's keys was signed here.
+
 ``errors`` contains the messages for these failures.
 """

@@ -22,12 +22,15 @@ from quorumseal.frozen import replace
 from quorumseal.rpc.transport import PublishedRelease, ReleaseKeyStatus
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.inspection.inspector_runner import InspectionResult
+from signer_agent.replica.own_signatures import SignatureRecord
 from signer_agent.replica.own_stops import OwnStop
 from tests.harness.agents import write_key
 from tests.harness.cli_org import PublishingTransport
 from tests.harness.documents import ARTIFACT
+from tests.harness.keys import secret
 from tests.harness.liveness_org import BUILDS, VERSIONS, Organization, content_of
 from tests.harness.process_org import CommandResult
+from tests.harness.signed_elsewhere import check_no_alarm
 
 _CLOCK_READERS: Final = (
     "quorumseal.verification.verify",
@@ -109,6 +112,7 @@ class Laptops:
             patch.setenv("QUORUMSEAL_HOME", str(self._home(name).directory))
             patch.setattr("sys.stdin", _Keyboard(err, self._terminal))
             exit_code = main(shlex.split(command)[1:])
+        check_no_alarm(err.getvalue())
         return CommandResult(exit_code, out.getvalue(), err.getvalue())
 
     def fill_in(self, command: str, version: str) -> str:
@@ -133,6 +137,8 @@ class Laptops:
             )
         )
         home.write_trust(self._org.trust)
+        # The history has signed in memory for this member. From now on, only the laptop signs.
+        SignatureRecord(home, pytest.fail).start_checking(secret(label).public.id, self._org.store)
         return home
 
 

@@ -5,6 +5,7 @@ from typing import Final
 
 import pytest
 
+from tests.harness.signed_elsewhere import FALSE_ALARM, stop_recording
 from tests.liveness.explorer import explore
 from tests.liveness.history import EVENT_WEIGHTS, WITNESS_AND_SEAT_WEIGHTS, History
 from tests.liveness.reverts import REVERTS
@@ -60,3 +61,11 @@ def test_a_history_fails_if_a_rule_is_taken_out(name: str, monkeypatch: pytest.M
 
     with pytest.raises(AssertionError, match=f"^{revert.failure}"):
         explore(revert.seed)
+
+
+@pytest.mark.slow
+def test_a_history_fails_if_agents_do_not_record_their_signatures(monkeypatch: pytest.MonkeyPatch) -> None:
+    stop_recording(monkeypatch)
+
+    with pytest.raises(AssertionError, match=FALSE_ALARM):
+        explore(1)

@@ -166,6 +166,7 @@ def steal_laptop(organization: RecoveryScenario) -> None:
     version = organization.request(requester)
     machines = organization.machines
     shutil.copytree(machines.directory(victim.laptop), machines.directory(laptop), dirs_exist_ok=True)
+    organization.laptops_sharing_keys |= {victim.laptop, laptop}
     earlier_commits = len(model.commits)
     stored_commits = {member: member.stored_commits for member in model.members}
 

@@ -10,6 +10,7 @@ from typing import Final
 
 from quorumseal.errors import ExitCode
 from tests.harness.process_org import CommandResult
+from tests.harness.signed_elsewhere import check_no_alarm
 from tests.recovery.invariants import Invariant
 from tests.recovery.machines import OPERATOR, Machines
 from tests.recovery.model import ROLES, ROOT_THRESHOLD, Member, Model
@@ -92,6 +93,8 @@ class RecoveryScenario:
         self.numbers = count(1)
         """Makes the names of versions, laptops, and files unique."""
         self.newest_backup = ""
+        self.laptops_sharing_keys: set[str] = set()
+        """The laptops of thieves and their victims. No other key ever signs on two computers."""
 
     def tell(self, sentence: str, *situations: str) -> None:
         """Add a sentence to the history, and note which situations the history has now covered."""
@@ -109,6 +112,8 @@ class RecoveryScenario:
         answer = self.machines.run(machine, command, types_yes=types_yes, piped=piped)
         outcome = f"  (exit {answer.exit}, {answer.code})" if answer.exit else ""
         self._trace(f"    {machine}$ quorumseal {command}{outcome}")
+        if machine not in self.laptops_sharing_keys:
+            check_no_alarm(answer.text)
         if isinstance(who, Member) and has_succeeded(answer):
             who.stored_commits = len(self.model.commits)
         return answer
@@ -134,6 +139,7 @@ class RecoveryScenario:
         self._trace(
             f"    {self.model.publisher.laptop}$ quorumseal agent run  ({output or 'nothing is due'})"
         )
+        check_no_alarm(output)
         return output
 
     # Founding and backups.

@@ -5,6 +5,7 @@ from typing import Final
 
 import pytest
 
+from tests.harness.signed_elsewhere import FALSE_ALARM, stop_recording
 from tests.recovery import reverts
 from tests.recovery.explorer import play_history
 from tests.recovery.invariants import Invariant, InvariantViolationError
@@ -162,3 +163,11 @@ def test_a_violation_shows_its_seed_its_history_and_how_to_replay_it(monkeypatch
         "  2. carol rotates the signing key.\n"
         "To replay it with every command, run: .venv/bin/python -m tests.recovery 23"
     )
+
+
+@pytest.mark.slow
+def test_a_history_fails_if_agents_do_not_record_their_signatures(monkeypatch: pytest.MonkeyPatch) -> None:
+    stop_recording(monkeypatch)
+
+    with pytest.raises(AssertionError, match=FALSE_ALARM):
+        play_history(0, ends_early=True)
