@@ -13,6 +13,7 @@ from quorumseal.proofs.strict_json.objects import field_specs
 from quorumseal.statements.notes import RequestNotes
 from quorumseal.statements.policy_settings import PolicySettings
 from tests.harness.process_org import CommandResult, ProcessOrg, open_process_org
+from tests.harness.signed_elsewhere import check_no_alarm
 from tests.verifier_go.programs import PROJECT, run
 
 EXAMPLE: Final = PROJECT / "examples/go-approver"
@@ -37,6 +38,7 @@ def test_the_example_refuses_altered_files_approves_one_release_and_vetoes_anoth
     run("go", "build", "-C", EXAMPLE, "-o", program)
     with open_process_org(tmp_path) as org:
         add_bob(org.create_organization({"alice": "engineering", "carol": "security"}))
+        org.run("bob", "agent run --once --home approver")
 
         def bob(command: str, *arguments: str, answer: str = "yes") -> CommandResult:
             done = subprocess.run(
@@ -78,6 +80,7 @@ def test_the_example_refuses_altered_files_approves_one_release_and_vetoes_anoth
         assert bob("reject", "-reason", "The scan failed.", bad).exit == 0
         assert org.state("1.1") == "rejected"
         assert org.run("carol", "approve widget@1.1 --yes", exit_code=None).exit != 0
+        check_no_alarm(org.run("bob", "agent run --once --home approver").text)
 
 
 @pytest.mark.slow

@@ -28,6 +28,7 @@ import signer_agent.inspection.compare_command
 import signer_agent.monitor.command
 import signer_agent.organization.approval_page_command
 import signer_agent.organization.block_command
+import signer_agent.organization.dismiss_command
 import signer_agent.organization.edit_command
 import signer_agent.organization.join_command
 import signer_agent.organization.offline_key_command
@@ -93,6 +94,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(signer_agent.monitor.command),
         command(signer_agent.organization.approval_page_command),
         command(signer_agent.organization.block_command),
+        command(signer_agent.organization.dismiss_command),
         command(signer_agent.organization.edit_command),
         command(signer_agent.organization.join_command),
         command(signer_agent.organization.offline_key_command),

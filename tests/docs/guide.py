@@ -36,6 +36,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.harness.process_org import MAX_COMMAND_SECONDS, ProcessOrg
+from tests.harness.signed_elsewhere import check_no_alarm
 from tests.harness.waiting import eventually
 
 DOCS: Final = Path(__file__).resolve().parents[2] / "docs"
@@ -138,6 +139,7 @@ class RunningExample:
         assert exit_code in (None, self.process.returncode), f"{self.process.returncode}: {transcript}"
         assert "Traceback" not in transcript, transcript
         assert "The trust file is stored with" not in transcript, transcript
+        check_no_alarm(transcript)
         check_output(self._example.output, self.printed)
         return self.printed
 
@@ -191,6 +193,7 @@ class Guide:
         self.printed: list[str] = []
         """The output of each command that ``run`` has run."""
         team.environment["PAGER"] = "cat"
+        team.may_share_keys = False
 
     def start(self, computer: str, beginning: str, *, add: str = "") -> RunningExample:
         """Start the first unused command that starts with ``beginning``, with ``add`` appended to it."""

@@ -2,6 +2,7 @@
 """Runs the guides about signing keys, running an agent, air-gapped approval, evidence, and rebuilders."""
 
 import re
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 from tests.docs.guide import Guide, RunningExample
 from tests.harness.process_org import ProcessOrg, open_process_org
+from tests.harness.signed_elsewhere import FALSE_ALARM
 from tests.harness.waiting import eventually
 from tests.keys import ssh
 
@@ -48,6 +50,17 @@ def test_an_air_gapped_signer_approves_with_transfer_files(team: ProcessOrg) -> 
     team.copy_to("carol", team.computer("alice") / "log.transfer")
     guide.run("carol", "quorumseal show")
     guide.check_all_ran()
+
+
+def test_a_guide_fails_if_an_agent_has_not_recorded_its_signature(team: ProcessOrg) -> None:
+    guide = Guide("how-to/run-agent.md", team)
+    team.release("1.0", approvers="bob")
+    shutil.rmtree(team.computer("bob") / ".quorumseal/signatures/known")
+
+    with pytest.raises(AssertionError, match=FALSE_ALARM):
+        guide.start("bob", "quorumseal doctor").finish(exit_code=None)
+    with pytest.raises(AssertionError, match=FALSE_ALARM):
+        team.run("bob", "list")
 
 
 def test_approvers_see_and_save_attached_evidence(team: ProcessOrg) -> None:

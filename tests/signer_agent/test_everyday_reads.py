@@ -14,7 +14,9 @@ from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import _policy_cache
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import awaited_signers
+from signer_agent.agent import SIGNED_ELSEWHERE
 from signer_agent.organization.proposals import name_of
+from signer_agent.replica.own_signatures import SignatureRecord
 from signer_agent.replica.replica import Replica
 from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
@@ -106,8 +108,12 @@ def count_reads_after(years: int, directory: Path, capture: pytest.CaptureFixtur
             notes=replace(org.settings, agents=agents).to_json(),
             revoked_keys=(RevokedKey(id=key("dan").id, good_until=org.state.witness_state.head),),
         )
+        SignatureRecord(agent_factory.home("alice"), pytest.fail).start_checking(key("alice").id, org.store)
         for year in range(1, years + 1):
             grow_older(people, year)
+
+        # Alice's key has signed all those releases in memory, so her agent has ever more to warn about.
+        assert SIGNED_ELSEWHERE in people.run("alice", "list").text
         return count_reads(people, years, patch)
 
 
