@@ -103,7 +103,7 @@ COMMANDS: Final = {
     "key rotate": Command(f"{_ORGANIZATION}.rotate_command", "Replace your signing key"),
     "key offline": Command(f"{_ORGANIZATION}.offline_key_command", "Set up a key for policy changes only"),
     "key block": Command(f"{_ORGANIZATION}.block_command", "Block a lost or stolen key"),
-    "key dismiss": Command(f"{_ORGANIZATION}.dismiss_command", "End a warning that your key signed elsewhere"),
+    "key dismiss": Command(f"{_ORGANIZATION}.dismiss_command", "End warnings that your key signed elsewhere"),
 
     "try": Command(f"{_OPERATOR}.demo.command", "Run a demo release on this computer"),
     "doctor": Command(

@@ -21,6 +21,8 @@ LABS += "--job github.com/acme/widget=456789 --account alice=1"
 def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_it(tmp_path: Path) -> None:
     with open_process_org(tmp_path) as team, issuing() as issuer:
         address = found_with_job(team, issuer)
+        team.may_share_keys = False
+        team.run(OPERATOR, "list --home quorumseal-coordinator/pipelines")
         runner = team.computer("runner")
         line = f"request widget@1.0 {team.build('1.0')} --as-job {address}"
         impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
@@ -53,6 +55,9 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
         said = (team.computer(OPERATOR) / "coordinator.log").read_text()
         assert "Refused a CI job for widget@1.0: The token is for account 7 at github.com" in said
         assert "eyJ" not in said + "".join(result.text for result in (impostor, stranger, *asked))
+
+        # The coordinator has signed with this directory's key, which must cause no warning there.
+        team.run(OPERATOR, "list --home quorumseal-coordinator/pipelines")
 
 
 def test_a_ci_job_uploads_an_sbom_that_people_review_and_approve(tmp_path: Path) -> None:
