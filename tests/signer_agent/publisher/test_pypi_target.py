@@ -138,6 +138,7 @@ def test_an_index_that_is_laid_out_like_pypi_is_read_at_its_own_host(tmp_path: P
     assert [head.split()[:2] for head in requests] == [["GET", "http://index.example/simple/widget/"]]
 
 
-def test_an_empty_index_shows_that_a_version_is_absent(index: PythonIndex, tmp_path: Path) -> None:
+@pytest.mark.usefixtures("index")
+def test_an_empty_index_shows_that_a_version_is_absent(tmp_path: Path) -> None:
     result = run_target(tmp_path, "pypi", "--withdraw", "widget")
     assert result.exit == 66, result.text

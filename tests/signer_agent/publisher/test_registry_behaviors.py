@@ -52,9 +52,10 @@ class Report(NamedTuple):
 DELIVERED = Report("delivered", "reported delivered", "reported its delivery")
 SUBMITTED = Report("submitted", "submitted, not served yet", "has not seen it served yet")
 STAGED = Report("staged", "staged at the registry", "needs approval at the registry")
+MAY_BE_PUBLIC = "(the cause is in the publisher's output); some files may be public"
 REFUSED = Report("refused", "delivery refused", "reports that nothing changed")
-RETRYING = Report("failed", "retrying delivery", "did not succeed; some files may be public")
-GAVE_UP = Report("failed", 'waiting for "publish"', "the last failure; some files may be public")
+RETRYING = Report("failed", "retrying delivery", f"did not succeed {MAY_BE_PUBLIC}")
+GAVE_UP = Report("failed", "delivery failed", f"the last failure {MAY_BE_PUBLIC}")
 WITHDRAWING = Report("", "withdrawal pending", "has not reported a withdrawal yet")
 NOT_WITHDRAWN = Report("not-withdrawn", "not withdrawn", "has not withdrawn it")
 WITHDRAWN = Report("withdrawn", "reported withdrawn", "reported its withdrawal")
