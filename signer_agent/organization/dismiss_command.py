@@ -4,7 +4,7 @@
 from argparse import ArgumentParser
 
 from quorumseal.cli.options import HomeOption, add_home_option
-from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
+from quorumseal.cli.prompts import YesOption, add_yes_option, is_confirmed
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
@@ -53,7 +53,9 @@ def run(options: Options) -> int:
             screen.say(Severity.WAITING, "Dismiss the warnings about these signatures from another computer?")
             for signature in signatures:
                 screen.say(Severity.WARNING, signature.description, indent=GAP)
-            confirm(yes=options.yes)
+            if not options.yes and not is_confirmed("dismiss them"):
+                reason = "Canceled. Nothing was dismissed"
+                raise UserFacingError("prompt.declined", reason, "Your agent keeps warning you.")
         for signature in signatures:
             agent.signatures.dismiss(signature)
 

@@ -111,3 +111,15 @@ def test_one_command_ends_the_warnings_of_a_restored_backup(team: ProcessOrg) ->
     team.confirm("restored", "key dismiss")
 
     assert WARNING not in team.run("restored", "doctor").text
+
+
+def test_a_rotated_key_is_checked_before_its_owner_has_used_it(team: ProcessOrg) -> None:
+    rotated = team.create_organization().run("carol", "key rotate --no-passphrase --yes")
+    team.run("alice", f"policy sign --key {rotated.reply} --yes")
+    team.sign_proposal("bob")
+    request(team, "1.0")
+    copy_directory(team, "carol")
+
+    team.run("thief", "approve widget@1.0 --yes")
+
+    assert f"{WARNING}: approval of widget 1.0" in team.run("carol", "list").text

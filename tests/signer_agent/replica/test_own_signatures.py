@@ -50,6 +50,7 @@ def test_dismissing_affects_only_the_named_statement_and_never_one_that_is_unsee
     approve_elsewhere(people, "1.2")
 
     people.run("carol", f"key dismiss {second} unknown --yes", exit_code=2)
+    assert people.run("carol", "key dismiss", "", exit_code=None).code == "prompt.declined"
     assert people.run("carol", f"key dismiss {first} --yes --json").json["dismissed"] == [first]
     assert people.run("carol", "key dismiss --yes --json").json["dismissed"] == [second]
 
