@@ -102,17 +102,15 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
     return package
 
 
-def _site_of(upload_url: str) -> str:
-    """Return the URL directly below which an index serves what is uploaded to ``upload_url``.
-
-    PyPI accepts uploads at upload.HOST/legacy/, and other indexes at the site itself or at its upload/.
-    """
-    site = re.sub(r"//(?:upload\.)?([^/]+)/legacy$", r"//\1", upload_url.rstrip("/"))
-    return site.removesuffix("/upload")
-
-
 def _index_for(upload_url: str) -> str:
-    return f"{_site_of(upload_url)}/simple"
+    """Return the simple index that serves what is uploaded to a URL.
+
+    PyPI accepts uploads at upload.HOST/legacy/. Other indexes accept them at the parent of their simple/, or
+    at a legacy/ or upload/ beside it.
+    """
+    url = re.sub(r"//upload\.([^/]+/legacy)$", r"//\1", upload_url.rstrip("/"))
+    site = re.sub(r"(?<!/)/(legacy|upload)$", "", url)
+    return f"{site}/simple"
 
 
 def _normalize_url(url: str) -> str:
@@ -149,7 +147,7 @@ def _check_location(index: IndexReader) -> None:
     # With --index, the URL that is read says nothing about where the files go.
     if location and index.repository:
         upload_url = _normalize_url(index.repository.url)
-        if approved.rpartition("/")[0] != _site_of(upload_url):
+        if approved.replace("/+simple", "/simple") != _index_for(upload_url):  # devpi has "+simple".
             _refuse(
                 f'The policy names "{location}", but twine would upload to {upload_url}. '
                 "Correct repository in ~/.pypirc, or the policy."

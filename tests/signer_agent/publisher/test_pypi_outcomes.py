@@ -182,8 +182,11 @@ def test_an_upload_is_sent_only_once(index: FakePyPI, tmp_path: Path) -> None:
     assert "Retry 1" not in result.text
 
 
-def test_another_repository_on_the_locations_server_gets_no_upload(index: FakePyPI, tmp_path: Path) -> None:
-    private = f"{index.url}/private/simple"
+@pytest.mark.parametrize("path", ["private/simple", "private"])
+def test_another_repository_on_the_locations_server_gets_no_upload(
+    index: FakePyPI, tmp_path: Path, path: str
+) -> None:
+    private = f"{index.url}/{path}"
     arguments = "pypi", "--index", private, "widget", WHEEL
     result = run_target(tmp_path, *arguments, QUORUMSEAL_LOCATION=f"pypi:widget {private}")
     assert result.exit == 65
