@@ -138,7 +138,8 @@ class Laptops:
         )
         home.write_trust(self._org.trust)
         # The history has signed in memory for this member. From now on, only the laptop signs.
-        SignatureRecord(home, pytest.fail).start_checking(secret(label).public.id, self._org.store)
+        record = SignatureRecord(home, name, pytest.fail)
+        record.start_checking(secret(label).public.id, self._org.store)
         return home
 
 

@@ -108,7 +108,8 @@ def count_reads_after(years: int, directory: Path, capture: pytest.CaptureFixtur
             notes=replace(org.settings, agents=agents).to_json(),
             revoked_keys=(RevokedKey(id=key("dan").id, good_until=org.state.witness_state.head),),
         )
-        SignatureRecord(agent_factory.home("alice"), pytest.fail).start_checking(key("alice").id, org.store)
+        record = SignatureRecord(agent_factory.home("alice"), "alice", pytest.fail)
+        record.start_checking(key("alice").id, org.store)
         for year in range(1, years + 1):
             grow_older(people, year)
 

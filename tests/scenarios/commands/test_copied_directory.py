@@ -123,3 +123,31 @@ def test_a_rotated_key_is_checked_before_its_owner_has_used_it(team: ProcessOrg)
     team.run("thief", "approve widget@1.0 --yes")
 
     assert f"{WARNING}: approval of widget 1.0" in team.run("carol", "list").text
+
+
+@pytest.mark.parametrize("computer", ["carol", "thief"])
+def test_a_spare_key_is_checked_whoever_enrolled_it(team: ProcessOrg, computer: str) -> None:
+    copy_directory(team.create_organization(), "carol")
+    spare = team.run(computer, "key rotate --spare --no-passphrase --yes --json").json
+    team.run("alice", f"policy sign --key {spare['reply']} --yes")
+    team.sign_proposal("bob")
+    request(team, "1.0")
+
+    shutil.copy(spare["source"], team.computer("thief") / ".quorumseal/signing.key")
+    team.run("thief", "approve widget@1.0 --yes")
+    assert WARNING in team.run("carol", "list").text
+
+
+def test_an_unused_new_key_is_still_checked_after_the_record_is_lost(team: ProcessOrg) -> None:
+    rotation = team.create_organization().run("carol", "key rotate --no-passphrase --yes")
+    team.run("alice", f"policy sign --key {rotation.reply} --yes")
+    team.sign_proposal("bob")
+    request(team, "1.0")
+    team.run("carol", "list")
+    copy_directory(team, "carol")
+
+    shutil.rmtree(team.computer("carol") / ".quorumseal/signatures")
+    team.run("carol", "key dismiss --yes")
+    assert WARNING not in team.run("carol", "list").text
+    team.run("thief", "approve widget@1.0 --yes")
+    assert WARNING in team.run("carol", "list").text
