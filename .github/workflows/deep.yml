@@ -13,8 +13,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The part `alerts` is missing, because it needs user namespaces, which a container forbids by default.
-        part: [act, benchmarks, firefox, guides, installs, kubernetes, liveness, model, npm, recovery, searches, site, vet, wine]
+        # `alerts`, `compose`, `signing-tools`, and `systemd` are missing. They need namespaces, which a container forbids by default.
+        part: [act, benchmarks, firefox, guides, installs, kubernetes, liveness, model, npm, recovery, registries, searches, site, vet, wine]
     runs-on: ubuntu-latest
     container:
       image: python:3.11-bookworm # .ci/run installs Debian 12 packages as root.
