@@ -149,10 +149,6 @@ def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) ->
 def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, is_spare: bool) -> None:
     settings = replace(agent.settings, agent_key=agent_file)
     new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
-    if agent.signatures.is_checking(current.id) and not is_spare:
-        # Otherwise, a thief could use the new key unnoticed until its owner first does.
-        agent.signatures.start_checking(new_key.public.id, agent.history)
-
     agent_key = open_unencrypted_key(agent_file)
     enrollment = Enrollment(
         organization=settings.organization,

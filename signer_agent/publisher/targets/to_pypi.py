@@ -147,7 +147,7 @@ def _check_location(index: IndexReader) -> None:
     # With --index, the URL that is read says nothing about where the files go.
     if location and index.repository:
         upload_url = _normalize_url(index.repository.url)
-        if approved.replace("/+simple", "/simple") != _index_for(upload_url):  # devpi has "+simple".
+        if approved not in (_index_for(upload_url), f"{upload_url}/+simple"):  # The second is devpi's.
             _refuse(
                 f'The policy names "{location}", but twine would upload to {upload_url}. '
                 "Correct repository in ~/.pypirc, or the policy."

@@ -125,15 +125,15 @@ def test_a_rotated_key_is_checked_before_its_owner_has_used_it(team: ProcessOrg)
     assert f"{WARNING}: approval of widget 1.0" in team.run("carol", "list").text
 
 
-@pytest.mark.parametrize("computer", ["carol", "thief"])
-def test_a_spare_key_is_checked_whoever_enrolled_it(team: ProcessOrg, computer: str) -> None:
+@pytest.mark.parametrize(("computer", "option"), [("carol", "--spare"), ("thief", "--spare"), ("thief", "")])
+def test_a_further_key_is_checked_whoever_enrolled_it(team: ProcessOrg, computer: str, option: str) -> None:
     copy_directory(team.create_organization(), "carol")
-    spare = team.run(computer, "key rotate --spare --no-passphrase --yes --json").json
-    team.run("alice", f"policy sign --key {spare['reply']} --yes")
+    enrolled = team.run(computer, f"key rotate {option} --no-passphrase --yes --json").json
+    team.run("alice", f"policy sign --key {enrolled['reply']} --yes")
     team.sign_proposal("bob")
     request(team, "1.0")
 
-    shutil.copy(spare["source"], team.computer("thief") / ".quorumseal/signing.key")
+    shutil.copy(enrolled["source"], team.computer("thief") / ".quorumseal/signing.key")
     team.run("thief", "approve widget@1.0 --yes")
     assert WARNING in team.run("carol", "list").text
 
