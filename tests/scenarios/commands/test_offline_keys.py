@@ -4,6 +4,7 @@
 Alice and Bob keep their offline keys on removable drives, and Carol keeps hers on an offline computer.
 """
 
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,6 +15,7 @@ from typing import Any
 import pytest
 
 from quorumseal.policy.bootstrap import suggest_policy_file
+from signer_agent.agent import SIGNED_ELSEWHERE
 from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg, open_process_org
 
 pytestmark = pytest.mark.slow
@@ -74,6 +76,46 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
         (vault_home / "signing.key").unlink()
         assert "alice (offline)" in dict(policy_of(team)["keys"])
         yield team
+
+
+def test_neither_computer_warns_after_the_last_step_of_setting_up_an_offline_computer(
+    team: ProcessOrg,
+) -> None:
+    vault_home = team.computer("vault") / ".quorumseal"
+    shutil.rmtree(vault_home / "signatures")
+    (vault_home / "replica.sqlite").unlink()
+    assert SIGNED_ELSEWHERE in team.run("carol", "list").text
+    team.confirm("carol", "key dismiss")
+
+    # Now any command that warns fails the test. The second round follows an offline signature.
+    team.may_share_keys = False
+    for version in "1.0", "1.1":
+        team.release(version, approvers="bob carol")
+        with drive(team, "alice"):
+            name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
+        on_offline_computer(team, f"policy sign {name} --yes")
+
+    assert len(policy_of(team, "carol")["policy"]["history"]) == 3
+    team.run("vault", f"policy show --from {team.carry_log('carol', 'vault')}")
+
+
+def test_the_suggested_command_blocks_a_copied_offline_key(team: ProcessOrg) -> None:
+    stolen = dict(policy_of(team)["keys"])["alice (offline)"]
+    shutil.copytree(team.computer("alice"), team.computer("thief"), dirs_exist_ok=True)
+    with drive(team, "alice"):
+        team.run("thief", "policy edit --renew --yes")
+    with drive(team, "bob"):
+        team.sign_proposal("bob")
+
+    warned = team.run("alice", "list")
+    assert f"{SIGNED_ELSEWHERE}: policy 3" in warned.text
+    (command,) = re.findall(r"quorumseal (key block .*)", warned.err)
+    assert stolen in command
+    assert "needs a second person" in team.confirm("alice", command).text
+    team.confirm("bob", command)
+
+    assert policy_of(team, "bob")["blocked"] == ["alice"]
+    team.release("1.0")  # Alice's everyday key still works.
 
 
 def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(team: ProcessOrg) -> None:

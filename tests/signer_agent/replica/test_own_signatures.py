@@ -4,11 +4,14 @@
 import errno
 import re
 import shutil
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.replay import index_keys
+from quorumseal.rules.proposals import build_signed_policy
 from signer_agent.agent import SIGNED_ELSEWHERE
 from tests.harness.cli_org import CliOrg
 
@@ -105,3 +108,47 @@ def test_a_warning_survives_damage_to_its_description(people: CliOrg, record: Pa
     assert "saved description is damaged" in people.run("carol", "list").text
     people.run("carol", "key dismiss --yes")
     assert count_warnings(people) == 0
+
+
+@pytest.mark.usefixtures("record")
+@pytest.mark.parametrize(("count", "omitted"), [(10, []), (12, ["2"])])
+def test_at_most_ten_warnings_are_shown_and_dismissing_lists_them_all(
+    people: CliOrg, count: int, omitted: list[str]
+) -> None:
+    # Each step advances the clock of the log, which must not get ahead of the agent.
+    for number in range(count):
+        people.org.now -= timedelta(minutes=1)
+        request = people.org.submit_request(version=f"1.{number}")
+        people.org.now -= timedelta(minutes=1)
+        people.org.approve(request, "carol")
+
+    screen = people.run("carol", "list").text
+
+    assert screen.count(SIGNED_ELSEWHERE) == 10
+    assert re.findall(r"It also signed (\d+) more", screen) == omitted
+    listed = people.run("carol", "key dismiss --yes").text
+    assert len(set(re.findall(r"\(ID (\w+)\)", listed))) == count
+    assert count_warnings(people) == 0
+
+
+@pytest.mark.usefixtures("record")
+@pytest.mark.parametrize(("is_valid", "warnings"), [(True, 1), (False, 0)])
+def test_a_signature_that_the_coordinator_adds_to_a_policy_is_reported_only_if_it_is_valid(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, is_valid: bool, warnings: int
+) -> None:
+    org = people.org
+    proposal = org.propose("alice bob")
+    signed = build_signed_policy(proposal, org.state)
+    (added,) = org.propose("carol").policy_signatures
+    if not is_valid:
+        added = replace(added, sig=signed.policy.signatures[0].sig)
+    signatures = sorted([*signed.policy.signatures, added], key=lambda signature: signature.keyid)
+    padded = replace(signed, policy=replace(signed.policy, signatures=tuple(signatures)))
+    monkeypatch.setattr("quorumseal.rules.state_machine.build_signed_policy", lambda *_: padded)
+
+    org.adopt(proposal)
+    approve_elsewhere(people)  # The warning about this shows that the agent has read past the policy.
+
+    screen = people.run("carol", "list").text
+    assert f"{SIGNED_ELSEWHERE}: approval of widget 1.0" in screen
+    assert screen.count(f"{SIGNED_ELSEWHERE}: policy 2") == warnings
