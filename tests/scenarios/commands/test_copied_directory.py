@@ -151,3 +151,22 @@ def test_an_unused_new_key_is_still_checked_after_the_record_is_lost(team: Proce
     assert WARNING not in team.run("carol", "list").text
     team.run("thief", "approve widget@1.0 --yes")
     assert WARNING in team.run("carol", "list").text
+
+
+def test_a_spare_key_is_checked_although_it_was_replaced_before_the_owners_next_command(
+    team: ProcessOrg,
+) -> None:
+    def enroll_and_use(option: str) -> None:
+        enrolled = team.run("thief", f"key rotate {option} --no-passphrase --yes --json").json
+        team.run("alice", f"policy sign --key {enrolled['reply']} --yes")
+        team.sign_proposal("bob")
+        shutil.move(enrolled["source"], team.computer("thief") / ".quorumseal/signing.key")
+
+    copy_directory(team.create_organization(), "carol")
+    team.run("carol", "list")
+    enroll_and_use("--spare")
+    request(team, "1.0")
+    team.run("thief", "approve widget@1.0 --yes")
+    enroll_and_use("")
+
+    assert f"{WARNING}: approval" in team.run("carol", "list").text
