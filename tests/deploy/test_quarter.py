@@ -151,7 +151,8 @@ class Quarter:
         wheel = f"widget-{version}-py3-none-any.whl"
         if not (self.team.computer("customer") / wheel).exists():
             self.team.copy_to("customer", self.acme.index.packages / wheel)
-        line = f"verify {wheel} --trust trust.json --product widget --version {version} --fetch {options}"
+        trust = "--trust ../customer-keys/trust.json"
+        line = f"verify {wheel} {trust} --product widget --version {version} --fetch {options}"
         return Terminal(self.team, "customer", line).finish(exit_code=exit_code)
 
 
@@ -190,7 +191,7 @@ def release_the_first_version(quarter: Quarter) -> None:
 
     quarter.run("alice", suggested(quarter.acme.joined["alice"], "policy show --trust"))
     for name in "trust.json", "trust.status.json":  # The customer never updates these files.
-        quarter.team.copy_to("customer", quarter.team.computer("alice") / name)
+        quarter.team.copy_to("customer-keys", quarter.team.computer("alice") / name)
     assert "! " not in quarter.verify("1.0").text
 
 
