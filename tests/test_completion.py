@@ -14,7 +14,7 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
     [
         ("ver", "verify"),
         ("agent ", "run token"),
-        ("key ", "rotate offline block"),
+        ("key ", "rotate offline block dismiss"),
         ("verify widget.tar.gz --tr", "--trust"),
         ("audit query wai", "waivers"),
         ("verify --trust ", "trust.json"),

@@ -7,7 +7,7 @@ from quorumseal.frozen import replace
 from quorumseal.pages.release import ReleaseView
 from quorumseal.pages.release_list import waiting_rows
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
-from quorumseal.record.next_steps import NextStep, PendingAction
+from quorumseal.record.next_steps import ACTIONS_AT_TARGET, NextStep, PendingAction
 from tests.coordinator.dashboard.harness import showing
 from tests.harness.documents import DAY, rule
 from tests.harness.findings import org_with_findings
@@ -51,14 +51,20 @@ def test_an_expired_request_can_be_repeated_but_is_not_waiting() -> None:
 
 
 @pytest.mark.parametrize("action", PendingAction)
-def test_every_pending_action_has_a_row_and_a_valid_command(action: PendingAction) -> None:
+def test_every_pending_action_has_a_row_and_a_valid_command_unless_it_is_at_a_registry(
+    action: PendingAction,
+) -> None:
     org = org_with_findings()
     holder = AwaitedHolder(name="dan", reason=HolderReason.NOT_RUNNING)
     step = NextStep(("dan",), action, org.submit_request().digest, holders=(holder,))
     record = replace(org.record(), next_steps=(step,))
 
     (row,) = waiting_rows(record)
-    (advice,) = ReleaseView(record, org.state).advice()
+    commands = [advice.command for advice in ReleaseView(record, org.state).advice()]
 
     assert row.task or action is PendingAction.DECIDE
-    check_suggested_commands(advice.command)
+    if action in ACTIONS_AT_TARGET:
+        assert commands == []
+    else:
+        (command,) = commands
+        check_suggested_commands(command)
