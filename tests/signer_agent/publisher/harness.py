@@ -230,7 +230,10 @@ def running_verdaccio(directory: Path) -> Iterator[NpmRegistry]:
         "web": {"enable": False},
     }
     file.write_text(json.dumps(settings))
-    with serving(address, directory, program, "--config", file, "--listen", address):
+
+    # Verdaccio 9 crashes if it reads a tarball before it learns the size. One thread keeps those in order.
+    command = "env", "UV_THREADPOOL_SIZE=1", program, "--config", file, "--listen", address
+    with serving(address, directory, *command):
         yield create_npm_account(f"http://{address}", "publisher")
 
 
