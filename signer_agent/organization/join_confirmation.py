@@ -207,7 +207,7 @@ class JoinConfirmation:
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
             raise UserFacingError("join.mismatch", reason, next_step, cause="policy")
 
-        root = check_first_policy(proposal, settings.organization, settings.name, own_keys(agent), at=now())
+        root = self._check_first_policy(proposal)
         self.first_code = format_verification_code(policy.digest)
         if self._yes and self._code is None and not waits:
             return False  # A script must be able to collect the code before anyone signs.
@@ -221,6 +221,11 @@ class JoinConfirmation:
             signed = sign_proposal(proposal, agent.open_signing_key(), None)
             agent.transport.put_proposal(signed)
         return signs
+
+    def _check_first_policy(self, proposal: Proposal) -> Root:
+        settings = self._agent.settings
+        keys = own_keys(self._agent)
+        return check_first_policy(proposal, settings.organization, settings.name, keys, at=now())
 
     def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:
         screen = self._screen
@@ -270,10 +275,16 @@ class JoinConfirmation:
             next_step = "Ask the coordinator's operator for a new invitation."
             raise UserFacingError("join.mismatch", reason, next_step, cause="organization")
 
-        if not self._has_confirmed(first_root, state.policy.lineage[0]):
+        if self._has_confirmed(first_root, state.policy.lineage[0]):
+            if self._code is not None:
+                check_any_code(self._code, self._agent)
+        elif self._is_initial_signer_with_code(state.policy):
+            signed = state.signed
+            proposal = Proposal(root_payload=signed.roots[-1].payload, policy_payload=signed.policy.payload)
+            root = self._check_first_policy(proposal)
+            self._confirm_first_policy(root, state.policy, signs=False)
+        else:
             self._confirm_existing(state)
-        elif self._code is not None:
-            check_any_code(self._code, self._agent)
 
         trust = TrustFile(
             organization=organization,
@@ -283,6 +294,17 @@ class JoinConfirmation:
             max_witnessed_age=timedelta(days=30),
         )
         self._agent.home.write_trust(trust)
+
+    def _is_initial_signer_with_code(self, policy: Policy) -> bool:
+        """Return whether this is the first policy, lists exactly this agent's keys, and matches its code.
+
+        The log starts when the administrators have signed, so another initial signer can be a moment late.
+        Accepting their code gives a coordinator nothing, because it could still show them the proposal.
+        """
+        if self._code is None or len(policy.lineage) > 1:
+            return False
+        listed_keys = keyring_of(policy).keys_of(self._agent.settings.name)
+        return set(listed_keys) == set(own_keys(self._agent)) and _matches_any(self._code, [policy])
 
     def _confirm_existing(self, state: LogState) -> None:
         """Ask a user who joins an existing organization to confirm its current policy and log."""

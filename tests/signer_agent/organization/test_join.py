@@ -15,9 +15,18 @@ PLAIN = "--no-passphrase --yes"
 
 
 DEMO_POLICY = demo_policy({"alice": "engineering", "bob": "security"})
+CAROL_IS_NO_ADMINISTRATOR = """
+organization = "acme"
+people = { alice = ["engineering"], bob = ["security"], carol = ["security"] }
+root = { members = ["alice", "bob"], threshold = 2 }
+rule = [
+    { action = "release", products = ["widget"], quorum = { everyone = 2 } },
+    { action = "revoke", products = ["widget"], quorum = { everyone = 2 } },
+]
+"""
 
 
-def invite_two(team: ProcessOrg, policy: str = "") -> dict[str, str]:
+def invite_signers(team: ProcessOrg, policy: str = "") -> dict[str, str]:
     plan = "acme --product widget --signer alice=engineering --signer bob=security"
     if policy:
         (team.computer(OPERATOR) / "policy.toml").write_text(policy)
@@ -30,7 +39,7 @@ def invite_two(team: ProcessOrg, policy: str = "") -> dict[str, str]:
 
 
 def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_join(team: ProcessOrg) -> None:
-    lines = invite_two(team)
+    lines = invite_signers(team)
     own = team.computer("alice") / ".ssh" / "id_ed25519"
     own.parent.mkdir()
     make_key(own)
@@ -66,7 +75,7 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
 def test_an_initial_signer_joins_with_an_ssh_agent_key(
     team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lines = invite_two(team)
+    lines = invite_signers(team)
     with running_agent(monkeypatch) as directory:
         add_to_agent(directory, "secret", make_key(directory / "key", "ed25519", "secret"))
         team.environment["SSH_AUTH_SOCK"] = str(directory / "socket")
@@ -94,7 +103,7 @@ def test_an_unattended_join_does_not_trust_an_invented_organization_behind_a_tun
 
 @pytest.mark.parametrize("policy", ["", DEMO_POLICY], ids=["real", "demo"])
 def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: ProcessOrg, policy: str) -> None:
-    lines = invite_two(team, policy)
+    lines = invite_signers(team, policy)
     assert team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait --json").json.get("code") is None
     bob = team.run("bob", f"join {lines['bob']} {PLAIN} --no-wait --json").json
     assert bob["awaited"] == ["alice", "bob"]
@@ -121,7 +130,7 @@ def test_no_screen_prints_an_invitation_as_part_of_a_command(team: ProcessOrg) -
 
 
 def test_an_initial_signer_joins_across_an_air_gap(team: ProcessOrg) -> None:
-    lines = invite_two(team)
+    lines = invite_signers(team)
     stick = team.computer("stick")
     team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait")
     team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
@@ -224,3 +233,21 @@ def test_a_member_signs_a_restored_log_only_once_it_has_all_entries_from_their_r
     team.serve("next")
     team.run("bob", f"join {lines['bob']} --yes")
     assert team.run("alice", f"join {lines['alice']} --yes --json").json["adopted"]
+
+
+def test_an_initial_signer_can_use_the_first_code_after_the_administrators_have_signed(
+    team: ProcessOrg,
+) -> None:
+    lines = invite_signers(team, CAROL_IS_NO_ADMINISTRATOR)
+    for name, line in lines.items():
+        team.run(name, f"join {line} {PLAIN} --no-wait")
+    code = team.run("alice", "join --yes --no-wait --json").json["code"]
+    team.run("alice", f"join --yes --no-wait --code '{code}'")
+    assert team.run("bob", f"join --yes --code '{code}' --json").json["done"]
+
+    assert team.run("carol", f"join --yes --code '{code[::-1]}'", exit_code=3).code == "join.code"
+    assert not (team.computer("carol") / ".quorumseal/agent-trust.json").exists()
+    assert team.run("carol", f"join --yes --code '{code}' --json").json["listed"]
+
+    invitation = team.invite("add dave security")
+    assert team.run("dave", f"join {invitation} {PLAIN} --code '{code}'", exit_code=3).code == "join.code"
