@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A thief signs with a copy of a member's directory, and the owner's next command says so."""
 
+import re
 import shutil
 from typing import Final
 
@@ -170,3 +171,25 @@ def test_a_spare_key_is_checked_although_it_was_replaced_before_the_owners_next_
     enroll_and_use("")
 
     assert f"{WARNING}: approval" in team.run("carol", "list").text
+
+
+def test_an_offline_computer_does_not_report_what_the_owners_laptop_signs(team: ProcessOrg) -> None:
+    team.create_organization()
+    created = team.run("alice", f"key offline {team.computer('drive')}/acme.key --no-passphrase --json")
+    public_key = re.findall(r'ssh-ed25519 [^"\\]+', created.out)[0]
+    policy = team.run("alice", "policy show --toml").out + f'[root.offline_keys]\nalice = ["{public_key}"]\n'
+    (team.computer("alice") / "policy.toml").write_text(policy)
+    team.run("alice", "policy edit policy.toml --yes")
+    team.sign_proposal("bob", f"--key alice/{created.json['key']}")
+
+    offline_home = team.computer("offline") / ".quorumseal"
+    offline_home.mkdir(mode=0o700)
+    for name in "agent.toml", "agent-trust.json":
+        shutil.copy(team.computer("alice") / ".quorumseal" / name, offline_home)
+    proposal = team.run("bob", "policy edit --renew --yes --json").json["proposal"]
+    log = team.carry_log("alice", "offline")
+    team.run("offline", f"policy sign {proposal} --from {log} --out signed.transfer --yes")
+
+    request(team, "1.0")
+    team.run("alice", f"fetch --log {team.computer('offline')}/later.transfer")
+    assert WARNING not in team.run("offline", "policy show --from later.transfer").text

@@ -249,5 +249,6 @@ def test_an_initial_signer_can_use_the_first_code_after_the_administrators_have_
     assert not (team.computer("carol") / ".quorumseal/agent-trust.json").exists()
     assert team.run("carol", f"join --yes --code '{code}' --json").json["listed"]
 
+    team.run("alice", "join")
     invitation = team.invite("add dave security")
     assert team.run("dave", f"join {invitation} {PLAIN} --code '{code}'", exit_code=3).code == "join.code"
