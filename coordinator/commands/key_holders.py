@@ -6,7 +6,7 @@ holder's operator still creates a share, and accepts the rule and the approvers.
 """
 
 from argparse import ArgumentParser
-from collections.abc import Mapping, Set
+from collections.abc import Mapping
 from typing import Final
 
 from coordinator.commands.invitations import draw_invitations
@@ -14,8 +14,9 @@ from quorumseal.cli.options import read_name
 from quorumseal.errors import UserFacingError
 from quorumseal.messages.formatting import all_of
 from quorumseal.policy.policy_config import PolicyConfig
+from quorumseal.policy.satisfiability import roles_in
 from quorumseal.rpc.invitations import Invitation
-from quorumseal.statements.policy_settings import HOLDERS, MAX_HOLDERS, MIN_HOLDERS, PolicySettings
+from quorumseal.statements.policy_settings import HOLDERS, MAX_HOLDERS, MIN_HOLDERS
 from quorumseal.terminal.screen import Screen
 
 MIN_WITNESSING_HOLDERS: Final = 3
@@ -45,10 +46,8 @@ def add_holder_options(parser: ArgumentParser) -> None:
     )
 
 
-def check_holder_options(
-    options: HolderOptions, roles_of: Mapping[str, Set[str]], settings: PolicySettings
-) -> None:
-    """Raise ``usage.arguments`` unless the holders fit into a policy with these people and settings."""
+def check_holder_options(options: HolderOptions, config: PolicyConfig) -> None:
+    """Raise ``usage.arguments`` unless the holders fit into a policy."""
     holders = set(options.holder)
     if options.holders_as_witnesses and len(holders) < MIN_WITNESSING_HOLDERS:
         reason = f"--holders-as-witnesses needs at least {MIN_WITNESSING_HOLDERS} holders"
@@ -61,15 +60,15 @@ def check_holder_options(
         reason = f"A threshold key needs {MIN_HOLDERS} to {MAX_HOLDERS} holders"
         raise UserFacingError("usage.arguments", reason, "Give --holder once for each role's server.")
 
-    other_signers = roles_of.keys() | settings.publishers | settings.job_machines
-    if taken := holders & other_signers:
+    if taken := holders & config.roles_of.keys():
         reason = f"Another signer already has the name {min(taken)}"
         raise UserFacingError("usage.arguments", reason, "Give each holder its own name, such as sec-1.")
 
-    # The default rules use every role of a person, so the holders would become approvers.
-    if any(HOLDERS in roles for roles in roles_of.values()):
+    # A rule that uses this role would let the holders request, approve, or veto.
+    people_have_role = any(HOLDERS in roles for roles in config.people.values())
+    if people_have_role or HOLDERS in roles_in(*config.rules):
         reason = f"The role {HOLDERS} is reserved for the servers that --holder names"
-        raise UserFacingError("usage.arguments", reason, "Use another role in --signer.")
+        raise UserFacingError("usage.arguments", reason, "Use another role for people and in rules.")
 
 
 def select_invitations(config: PolicyConfig, invitations: Mapping[str, Invitation]) -> dict[str, Invitation]:

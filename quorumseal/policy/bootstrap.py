@@ -25,7 +25,7 @@ from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import read_root
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.statements.notes import require_readable
-from quorumseal.statements.policy_settings import HOLDERS, PolicySettings
+from quorumseal.statements.policy_settings import PolicySettings
 
 MIN_REMAINING_LIFETIME: Final = timedelta(days=7)
 """A log change also renews a policy that expires within this time. An expired policy cannot be adopted."""
@@ -36,25 +36,18 @@ def suggest_policy_file(
     products: Sequence[str],
     roles_of: Mapping[str, Set[str]],
     settings: PolicySettings | None = None,
-    *,
-    holders: frozenset[str] = frozenset(),
-    holders_as_witnesses: bool = False,
 ) -> str:
-    """Return the text of a ``policy.toml`` file with default rules for the given people and products.
-
-    ``holders`` names the machine signers that will hold the shares of a threshold key. With
-    ``holders_as_witnesses``, they replace the default witnesses, and a majority of them must cosign.
-    """
+    """Return the text of a ``policy.toml`` file with default rules for the given people and products."""
     role_names = [role for roles in roles_of.values() for role in roles]
-    for name in (organization, *products, *roles_of, *role_names, *holders):
+    for name in (organization, *products, *roles_of, *role_names):
         check_name(name)
 
     config = suggest_policy_config(organization, products, roles_of, settings or PolicySettings())
-    holder_roles = dict.fromkeys(sorted(holders), frozenset({HOLDERS}))
-    config = replace(config, machines=dict(config.machines) | holder_roles)
-    if holders_as_witnesses:
-        config = replace(config, witnesses=holders, witness_threshold=len(holders) // 2 + 1)
+    return write_suggested_policy(config)
 
+
+def write_suggested_policy(config: PolicyConfig) -> str:
+    """Return the text of a default policy. A large team's administrators are chosen once it has joined."""
     return write_policy_config(config, omits_root=len(config.root) < len(config.people))
 
 

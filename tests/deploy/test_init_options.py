@@ -4,11 +4,13 @@
 import shutil
 import subprocess
 import tomllib
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
+from quorumseal.policy.policy_file_reader import read_policy_config
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
@@ -80,10 +82,88 @@ def test_init_says_what_depends_on_holders_that_are_witnesses(team: ProcessOrg) 
     assert read_toml(team, "policy.toml")["witnesses"]["members"] == ["eng-1", "rel-1", "sec-1"]
 
 
-@pytest.mark.parametrize("options", [HOLDERS, "--holders-as-witnesses"])
-def test_a_policy_file_cannot_be_combined_with_holders(team: ProcessOrg, options: str) -> None:
-    refused = team.run(OPERATOR, f"coordinator init acme --policy policy.toml {options}", exit_code=2)
-    assert "--policy alone" in refused.text
+def write_readme_policy(team: ProcessOrg, addition: str = "") -> str:
+    """Give the operator the README's policy, with more lines after its release rule."""
+    readme = (Path(__file__).parents[2] / "README.md").read_text()
+    text = readme.partition("```toml\n")[2].partition("```")[0]
+    text = text.replace('veto = ["security"]\n', f'veto = ["security"]\n{addition}\n')
+    (team.computer(OPERATOR) / "own.toml").write_text(text)
+    return text
+
+
+@pytest.mark.parametrize("witnesses", ["", "--holders-as-witnesses"])
+def test_a_policy_file_keeps_its_rules_and_gets_the_same_setup_as_a_drafted_policy(
+    team: ProcessOrg, witnesses: str
+) -> None:
+    text = write_readme_policy(team)
+    expected = tomllib.loads(text)
+    options = f"{PUBLISHER} {JOB} {HOLDERS} {witnesses} --url https://releases.acme.example"
+    signers = " ".join(f"--signer {name}={role}" for name, (role,) in expected["people"].items())
+    team.run(OPERATOR, f"coordinator init acme --product widget {signers} {options} --data-dir drafted")
+
+    team.run(OPERATOR, f"coordinator init acme --policy own.toml {options}")
+
+    drafted = read_toml(team, "../drafted/policy.toml")
+    expected |= {table: drafted[table] for table in ("machines", "witnesses", "jobs", "accounts", "targets")}
+    expected["settings"]["status_url"] = drafted["settings"]["status_url"]
+    expected["rule"][0]["requesters"] = ["everyone", "jobs"]
+    completed = read_toml(team, "policy.toml")
+    completed["witnesses"].setdefault("threshold", 1)
+    assert completed == expected
+    assert (team.computer(OPERATOR) / "own.toml").read_text() == text
+
+
+def test_the_readmes_team_signs_a_policy_with_a_publisher_and_a_job(team: ProcessOrg) -> None:
+    original = read_policy_config(write_readme_policy(team))
+    place = f"--address {team.address} --listen {team.address}"
+    created = team.run(OPERATOR, f"coordinator init acme --policy own.toml {PUBLISHER} {JOB} {place} --json")
+    team.serve()
+
+    screens = team.join_initial_signers(created.json["invitations"])
+
+    assert "git tag v1.0" in screens["alice"].text
+    config = read_policy_config((team.computer(OPERATOR) / "quorumseal-coordinator/policy.toml").read_text())
+    assert config.witnesses == frozenset([*original.people, "publisher"])
+    assert config.root == original.people.keys()
+    assert config.root_threshold == 4
+    assert config.root_roles.keys() == {"engineering", "security", "release"}
+
+
+@pytest.mark.parametrize(
+    ("addition", "options", "message"),
+    [
+        ('requesters = ["release"]', JOB, 'requesters = ["jobs", "release"]'),
+        ('requesters = ["everyone", "holders"]', HOLDERS, "The role holders is reserved"),
+        ('[witnesses]\nmembers = ["dan"]', PUBLISHER, 'members = ["dan", "publisher"]'),
+        ('[witnesses]\nmembers = ["dan"]', f"{HOLDERS} --holders-as-witnesses", "members in [witnesses]"),
+        ("[witnesses]\nthreshold = 2", PUBLISHER, "requires 2 people as witnesses"),
+        ('[machines]\npipelines = ["builders"]', JOB, "pipelines in [machines]"),
+        ('[machines]\nci = ["jobs"]', JOB, "gives ci the role jobs"),
+        ('[accounts."github.com"]\nalice = "1"', JOB, "already has [jobs] or [accounts]"),
+        ('[targets.own]\nproduct = "widget"\nfiles = ["*"]', PUBLISHER, "already has [targets]"),
+        ('[tag_prefixes]\nwidget = "w"', "--tag-prefix v", "widget in [tag_prefixes]"),
+    ],
+)
+def test_an_option_that_conflicts_with_the_policy_file_creates_nothing(
+    team: ProcessOrg, addition: str, options: str, message: str
+) -> None:
+    write_readme_policy(team, addition)
+
+    refused = team.run(OPERATOR, f"coordinator init acme --policy own.toml {options}", exit_code=2)
+
+    assert message in refused.text
+    assert [path.name for path in team.computer(OPERATOR).iterdir()] == ["own.toml"]
+
+
+def test_a_policy_file_can_name_the_machines_that_the_options_add(team: ProcessOrg) -> None:
+    witnesses = '[witnesses]\nmembers = ["publisher", "dan"]\nthreshold = 2'
+    write_readme_policy(team, f'requesters = ["release", "jobs"]\n{witnesses}')
+
+    team.run(OPERATOR, f"coordinator init acme --policy own.toml {PUBLISHER} {JOB}")
+
+    policy = read_toml(team, "policy.toml")
+    assert policy["witnesses"] == {"members": ["publisher", "dan"], "threshold": 2}
+    assert policy["rule"][0]["requesters"] == ["release", "jobs"]
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="the GitHub workflow, for lack of actionlint")
@@ -134,7 +214,7 @@ def test_a_repository_on_a_self_managed_gitlab_gets_a_gitlab_job(team: ProcessOr
         (f"{JOB} --account dan=2", "lists dan, but the policy has no such person"),
         ("--publisher pypi:widget", "such as 'pypi:widget https://pypi.acme.example/simple'"),
         ("--publisher 'npm:widget https://team:secret@npm.acme.example'", "without credentials"),
-        (f"{PUBLISHER} --product gadget", "allow one --product"),
+        (f"{PUBLISHER} --product gadget", "allow one product"),
         (f"{PUBLISHER} --signer publisher=release", "under both [people] and [machines]"),
         ("--holder eng-1 --holder eng-1", "needs 2 to 10 holders"),
         ("--holder eng-1 --holder sec-1 --holders-as-witnesses", "at least 3 holders"),

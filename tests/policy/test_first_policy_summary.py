@@ -10,8 +10,8 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.messages.first_policy import describe_first_policy
-from quorumseal.policy.bootstrap import draft_first_policy, suggest_policy_file
-from quorumseal.policy.defaults import suggest_policy_config
+from quorumseal.policy.bootstrap import draft_first_policy, write_suggested_policy
+from quorumseal.policy.defaults import add_holders, suggest_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.policy.proposal_checks import check_first_policy
 from quorumseal.policy.threshold_keys import holder_machines_of
@@ -204,7 +204,8 @@ def test_the_summary_shows_the_holders_and_whether_they_replace_the_witnesses(
     count: int, as_witnesses: bool, threshold: int
 ) -> None:
     holders = frozenset(f"holder-{number}" for number in range(count))
-    file = suggest_policy_file("acme", ["widget"], THREE, holders=holders, holders_as_witnesses=as_witnesses)
+    config = suggest_policy_config("acme", ["widget"], THREE, PolicySettings())
+    file = write_suggested_policy(add_holders(config, holders, as_witnesses=as_witnesses))
     enrollments = [enrollment(name) for name in (*THREE, *holders)]
 
     proposal = draft_first_policy(file, enrollments, origin="acme/1", log_key=key("log"), at=START)
