@@ -12,6 +12,7 @@ from typing import Final
 
 from markupsafe import Markup
 
+from quorumseal.frozen import Frozen
 from quorumseal.pages.standalone import render_standalone
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.finding_types import Finding
@@ -22,12 +23,23 @@ from signer_agent.inspection.diff.model import (
     CAVEAT,
     INCOMPLETE_FILES,
     NOTABLE_PIECES,
+    ChangedFile,
     DiffLine,
     ReleaseDiff,
 )
 from signer_agent.inspection.diff.page_budget import fit_to_page
 
 _ROW_TAGS: Final = {"+": "ins", "-": "del", " ": "div"}
+
+
+class _FileLink(Frozen):
+    """A row of the file list."""
+
+    file: ChangedFile
+    path: str
+    """The file's name inside its package."""
+    number: int
+    """The file's position in the diff, starting at 1."""
 
 
 def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], request: object = None) -> None:
@@ -37,6 +49,7 @@ def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], requ
     page = render_standalone(
         "review",
         change=shown,
+        file_list=_group_by_package(shown.files),
         summary=change.summary,
         incomplete_names={file.name for file in shown.incomplete_files},
         incomplete_heading=INCOMPLETE_FILES,
@@ -52,6 +65,21 @@ def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], requ
 
     with write_private_file(path, replace=True) as file:
         file.write(page)
+
+
+def _group_by_package(files: Sequence[ChangedFile]) -> dict[str, list[_FileLink]]:
+    """Return the file list by package name, which is empty if the release has only one package.
+
+    The groups and their rows keep the order of the diff, so the list starts with the worst warning.
+    """
+    groups: dict[str, list[_FileLink]] = {}
+    for number, file in enumerate(files, start=1):
+        if file.is_labeled:
+            package, _, path = file.name.partition(": ")
+        else:
+            package, path = "", file.name
+        groups.setdefault(package, []).append(_FileLink(file=file, path=path, number=number))
+    return groups
 
 
 def _draw_hunk(hunk: Sequence[DiffLine]) -> Markup:

@@ -48,7 +48,7 @@ from tests.harness.publishers import with_targets
         ),
         (
             "/releases",
-            "Approved 5 of 6 completed Approved with warnings 1 of 5 Break-glass releases 1 not ratified",
+            "Approved 5 of 6 completed With critical findings 0 of 5 Break-glass releases 1 not ratified",
         ),
         ("/releases", "Median time to approval 3 h 05 for 4 regular releases"),
         ("/releases", "widget 2.2 Rejected No reason given rejected by carol"),
@@ -171,6 +171,21 @@ def test_the_list_omits_routine_findings_but_says_that_files_were_not_inspected(
         text = pages.get("/releases").text
     assert routine.message not in text
     assert "Not fully inspected" in text
+
+
+def test_the_list_only_counts_an_ordinary_warning_once_the_request_is_finished() -> None:
+    skipped = Finding(code=NOT_INSPECTED, severity=Severity.UNKNOWN, message="9 files were not inspected")
+    org = org_with_findings(at=FOUNDED)
+    org.approve(org.submit_request(), notes=org.decision_notes(FAILED, skipped))
+    org.approve(org.submit_request(version="1.1"), notes=org.decision_notes(FAILED, SCRIPT))
+    org.approve(org.submit_request(version="1.2"), "alice", notes=org.decision_notes(FAILED))
+    org.cosign_checkpoint()
+    with showing(org) as pages:
+        text = pages.get("/releases").text
+    assert "1.0 Approved Not fully inspected No reason given 1 warning accepted" in text
+    assert "1.1 Approved A new script runs at installation and 1 more" in text
+    assert "1.2 Waiting 1 of 412 tests failed" in text
+    assert "With critical findings 1 of 2" in text
 
 
 def test_a_phone_approver_is_not_called_unresponsive_before_being_asked() -> None:

@@ -2,6 +2,7 @@
 """Tests the review page with hostile packages, hostile requesters, and a compromised diff worker."""
 
 import json
+import re
 import shlex
 import sys
 from pathlib import Path
@@ -93,6 +94,27 @@ def test_a_hostile_request_gives_a_complete_inert_and_accessible_page(people: Cl
                 ChromiumTab(page).set_appearance(width, scheme)
                 assert page.evaluate(VIOLATIONS) == [], (width, scheme)
                 assert page.evaluate(OVERFLOWS) is False, (width, scheme)
+
+
+def test_the_file_list_names_each_package_once_and_links_to_its_files(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    names = ("b.whl: one.py", "<i>.tgz: b.whl: fake.py", "b.whl: two.py")
+    files = [{"name": name, "change": "new", "is_labeled": True} for name in names]
+    answer = json.dumps({"title": "widget", "findings": [], "files": files})
+    monkeypatch.setattr("signer_agent.review.diff.render_diff_in_worker", lambda _: answer)
+    people.org.submit_request()
+
+    people.run("alice", REVIEW)
+
+    [file_list] = re.findall("<nav.*</nav>", Path("page.html").read_text(), re.DOTALL)
+    assert re.findall('(<h3>|#file-.).*?"name">(.*?)</code>', file_list) == [
+        ("<h3>", "b.whl"),
+        ("#file-1", "one.py"),
+        ("#file-3", "two.py"),
+        ("<h3>", "&#39;&lt;i&gt;.tgz&#39;"),
+        ("#file-2", "&#39;b.whl: fake.py&#39;"),
+    ]
 
 
 def test_the_worker_cannot_write_markup_or_change_the_verdict(
