@@ -2,7 +2,7 @@
 """Chooses the one line with which ``list`` and ``show`` mention stops that are not confirmed.
 
 A closed laptop is normal, and people ignore a warning that is always there. The line is therefore neutral
-until someone has lacked a stop for too long. A hostile coordinator must not be able to postpone the warning,
+until a machine has lacked a stop for an hour. A hostile coordinator must not be able to postpone the warning,
 so ages come only from this computer's clock, and the warning is about the old stops, whatever followed them.
 
 A stop that the log lacks is a warning at once. The outbox prints that warning for statements.
@@ -26,7 +26,6 @@ from signer_agent.replica.own_stops import OwnStop, StopKind, find_effect, forge
 from signer_agent.signing.statements import now
 
 MAX_MACHINE_DELAY: Final = timedelta(hours=1)
-MAX_PERSON_DELAY: Final = timedelta(days=1)
 
 
 def remind_of_stops(agent: Agent, stops: Sequence[StoredEntry] | None = None) -> tuple[Severity, str] | None:
@@ -39,27 +38,34 @@ def remind_of_stops(agent: Agent, stops: Sequence[StoredEntry] | None = None) ->
         return None  # An old copy of the log would name people who have since caught up.
 
     report = examine_stops(agent, newest_stops(agent) if stops is None else stops)
-    missing = report.people | report.machines
-    if not missing:
-        return (Severity.FACT, report.summary) if report.is_in_finished_log else None
+    if warning := _describe_overdue_machines(agent, stops, report.machines):
+        return Severity.WARNING, warning
+    if report.summary:
+        return Severity.FACT, report.summary
+    return None
 
-    limits = (report.machines, MAX_MACHINE_DELAY, "an hour"), (report.people, MAX_PERSON_DELAY, "a day")
-    for names, delay, delay_text in limits:
-        cutoff = now() - delay
-        overdue = names & _find_lacking(agent, _known_before(agent, None, cutoff))
-        if not overdue:
-            continue
 
-        # Those who lack the old stops do not matter if enough others have confirmed them.
-        old_report = examine_stops(agent, _known_before(agent, stops, cutoff))
-        if overdue & (old_report.people | old_report.machines):
-            return Severity.WARNING, (
-                f"After more than {delay_text}, there is no confirmation of {old_report.subject} from "
-                f"{names_text(sorted(overdue))}. A compromised coordinator could ignore it, so check on "
-                "them directly."
-            )
+def _describe_overdue_machines(
+    agent: Agent, stops: Sequence[StoredEntry] | None, machines: frozenset[str]
+) -> str | None:
+    """Return a warning if any of these machines has kept a stop unconfirmed for too long."""
+    if not machines:
+        return None
 
-    return Severity.FACT, f"Confirmation of {report.subject} is pending from {names_text(sorted(missing))}."
+    cutoff = now() - MAX_MACHINE_DELAY
+    overdue = machines & _find_lacking(agent, _known_before(agent, None, cutoff))
+    if not overdue:
+        return None
+
+    # Those that lack the old stops do not matter if enough others have confirmed them.
+    old_report = examine_stops(agent, _known_before(agent, stops, cutoff))
+    if overdue.isdisjoint(old_report.machines):
+        return None
+    return (
+        f"After more than an hour, there is no confirmation of {old_report.subject} from "
+        f"{names_text(sorted(overdue))}. A compromised coordinator could ignore it, so check on "
+        "them directly."
+    )
 
 
 def _warn_of_withheld_policies(agent: Agent) -> None:

@@ -51,7 +51,7 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
     assert again["unconfirmed"] == ["alice", "bob"]
     assert "code" not in again
     for command in "list", "show widget@1.0":
-        missing = "Confirmation of {} veto of widget 1.0 is pending from bob."
+        missing = "· Not confirmed yet: bob has not received {} veto of widget 1.0."
         assert missing.format("carol's") in people.run("alice", command).text
         assert missing.format("your") in people.run("carol", command).text
         assert people.run("carol", f"{command} --json").json["unconfirmed"] == ["bob"]
@@ -127,7 +127,7 @@ def test_list_names_the_stop_that_is_unconfirmed_rather_than_the_newest(people: 
     people.org.change()
     people.org.submit_request()
     assert CONFIRMED in people.run("carol", VETO).text
-    assert "the new policy is pending from the signing host for widget." in people.run("carol", "list").text
+    assert "the signing host for widget has not received the new policy." in people.run("carol", "list").text
 
 
 def test_a_blocked_witness_is_named_with_the_reason(people: CliOrg) -> None:

@@ -193,7 +193,7 @@ def test_a_policy_that_is_withheld_from_the_signing_host_is_an_error(
     assert result.exit == 5
     missing = "Not confirmed yet: the signing host for widget has not received the new policy."
     assert f"{missing} If this is urgent, shut them down until they have." in result.text
-    assert "is pending from the signing host for widget." in people.run("alice", "list").text
+    assert "the signing host for widget has not received" in people.run("alice", "list").text
     people.run("bob", WAIT, exit_code=5)
     serve_receipt_for(people.org.state.policy.digest)
     people.run("bob", WAIT)

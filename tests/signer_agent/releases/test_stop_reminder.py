@@ -34,25 +34,32 @@ def pass_time(people: CliOrg, time: timedelta) -> None:
 
 def assert_neutral(people: CliOrg, command: str = "list") -> None:
     text = people.run("carol", command).text
-    assert text.count("is pending from") == 1
+    assert text.count("· Not confirmed yet") == 1
     assert "compromised" not in text
 
 
 @pytest.mark.parametrize("command", ["list", "show widget@1.0"])
-@pytest.mark.parametrize(
-    ("witness", "limit"),
-    [
-        pytest.param("bob", DAY, marks=pytest.mark.policy(log=witnessed_log("bob"))),
-        pytest.param("ci", 60 * MINUTE, marks=pytest.mark.policy(log=witnessed_log("ci"))),
-    ],
-)
-def test_the_line_becomes_a_warning_by_the_local_clock_despite_newer_stops(
-    people: CliOrg, command: str, witness: str, limit: timedelta
+def test_the_line_stays_neutral_while_only_people_are_missing(people: CliOrg, command: str) -> None:
+    people.org.submit_request()
+    assert "a compromised coordinator could ignore it" in people.run("carol", VETO).text
+    pass_time(people, 30 * DAY)
+
+    text = people.run("carol", command).text
+    assert "· Not confirmed yet: alice and bob have not received your veto of widget 1.0." in text
+    assert "!" not in text
+    waited = people.run("carol", "wait --confirmed --timeout 0", exit_code=5)
+    assert "a compromised coordinator could ignore it" in waited.text
+
+
+@pytest.mark.parametrize("command", ["list", "show widget@1.0"])
+@pytest.mark.policy(log=witnessed_log("bob ci"))
+def test_a_missing_machine_becomes_a_warning_by_the_local_clock_despite_newer_stops(
+    people: CliOrg, command: str
 ) -> None:
     people.org.submit_request()
     people.org.veto("dan")
     assert_neutral(people, command)
-    pass_time(people, limit - 2 * MINUTE)
+    pass_time(people, 58 * MINUTE)
     assert_neutral(people, command)
 
     people.org.change()
@@ -60,9 +67,9 @@ def test_the_line_becomes_a_warning_by_the_local_clock_despite_newer_stops(
     pass_time(people, 2 * MINUTE)
     text = people.run("carol", command).text
     assert WARNING in text
-    assert f"dan's veto of widget 1.0 from {witness}." in text
+    assert "dan's veto of widget 1.0 from ci." in text
 
-    people.org.cosign_checkpoint(witness)
+    people.org.cosign_checkpoint("bob ci")
     assert "onfirm" not in people.run("carol", command).text
 
 
@@ -93,6 +100,7 @@ def test_a_signing_host_is_late_an_hour_after_the_first_policy_that_it_lacks(peo
     assert WARNING in people.run("carol", "list").text
 
 
+@pytest.mark.policy(log=witnessed_log("ci"))
 def test_a_withheld_veto_is_a_warning_at_once_and_is_as_old_as_its_signature(people: CliOrg) -> None:
     people.org.submit_request()
     people.link.take = lambda _: None
