@@ -147,3 +147,15 @@ def test_the_dashboard_shows_who_signs_for_a_role() -> None:
     members = OrganizationView(org_from_file(with_table(SECURITY)).state).members()
     seated = [member.name for member in members if "signs policy changes for security" in member.duties]
     assert seated == ["carol", "dan"]
+
+
+def test_ending_the_protection_of_a_role_is_one_warning() -> None:
+    engineering = 'engineering = ["alice", "bob"]'
+    org = org_from_file(with_table(f"{engineering}\n{SECURITY}"))
+    config = read_policy_config(with_table(engineering))
+    assert list(find_roles_to_protect(*preview(config)))
+
+    proposal = draft_change(config, PolicyEditOptions(), (), context_of(org), at=org.now)
+    review = review_change(proposal, context_of(org), at=org.now)
+    assert [(change.kind, change.weakens) for change in review.differences] == [("role_unprotected", True)]
+    assert not review.warnings
