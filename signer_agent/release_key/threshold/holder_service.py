@@ -58,7 +58,7 @@ def _keep_polling(context: AgentContext, stop: threading.Event) -> None:
         # The agent's main loop already reports problems with its settings and with the coordinator.
         with reporting(context, _SERVICE), suppress(QuorumsealError):
             if ShareFiles(home).has_shares:
-                with Agent(home) as agent:
+                with Agent(home, reports_signatures=False) as agent:
                     poll(agent, stop, say)
         stop.wait(_PAUSE_SECONDS)
 

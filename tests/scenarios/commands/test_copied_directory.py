@@ -108,6 +108,7 @@ def test_one_command_ends_the_warnings_of_a_restored_backup(team: ProcessOrg) ->
     diagnosis = team.run("restored", "doctor", exit_code=None)
     assert diagnosis.exit != 0
     assert WARNING in diagnosis.out
+    assert diagnosis.text.count(WARNING) == 2
 
     team.confirm("restored", "key dismiss")
 
