@@ -35,6 +35,7 @@ from signer_agent.releases.release_argument import (
     describe_requester,
     select_only_group,
 )
+from signer_agent.releases.unfinished_uploads import finishing_request
 from signer_agent.replica.errors import explain
 from signer_agent.requests.drafts import (
     MAX_READING_TIME,
@@ -62,6 +63,7 @@ from signer_agent.requests.submission import (
     draw_request,
     finish_request,
     obtain_own_consent,
+    prepare_to_send,
     send_request,
     without_replaced,
 )
@@ -74,6 +76,7 @@ from signer_agent.review.emergency import (
     draft_emergency_approval,
     draft_regular_approval,
     draw_consequences,
+    draw_wait_command,
 )
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.local_artifacts import ArtifactSources, LocalArtifacts
@@ -126,11 +129,15 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    with open_context(options) as context:
+    with (
+        open_context(options) as context,
+        finishing_request(context, options.release, has_files=options.has_files),
+    ):
         while (exit_code := _break_glass(context, options)) is None:
             context.screen.say(
                 Severity.WARNING, "You have not approved an emergency yet, because a colleague was faster."
             )
+        draw_wait_command(context, options.release)
         return exit_code
 
 
@@ -194,8 +201,13 @@ def _join(
     agent = context.agent
     is_own = emergency.signer == context.name
     result = describe_existing(context, emergency)
-    if is_own and params.uploads:
-        upload_release(agent.transport, emergency.digest, params.uploads)
+    if is_own and escalates(emergency, group[0].request):
+        _extend(context, group[0].request, emergency)
+
+    # A colleague may have escalated the regular request that an interrupted run left without its files.
+    own = [ceremony.request for ceremony in group if ceremony.request.signer == context.name]
+    if own and params.uploads:
+        upload_release(agent.transport, own[-1].digest, params.uploads)
         result += " The upload is complete."
 
     acts_as_requester = is_own or options.yes
@@ -251,7 +263,7 @@ def _escalate(
             return None
 
     # 3. Send and approve the regular request, which may make the emergency unnecessary.
-    cancel_replaced(agent, params)
+    prepare_to_send(context, params, draft.request)
     if plan.draft:
         linked = send_request(agent, plan.draft)
     elif regular:

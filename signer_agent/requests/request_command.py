@@ -17,6 +17,7 @@ from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.duties import Duty, duties_of, read_unfinished
 from signer_agent.releases.duty_queue import build_queue, run_queue
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
+from signer_agent.releases.unfinished_uploads import finishing_request
 from signer_agent.requests.release_request import ReleaseRequestOptions, add_release_options, request_release
 from signer_agent.requests.reuse import choose_reused_request
 from signer_agent.requests.submission import add_request_options
@@ -87,7 +88,10 @@ def run(options: Options) -> int:
         return _request_as_job(options)
     if options.release is None:
         return _repeat_unfinished(options)
-    with open_context(options) as context:
+    with (
+        open_context(options) as context,
+        finishing_request(context, options.release, has_files=options.has_files),
+    ):
         return request_release(context, options, lift=options.lift, person=options.person)
 
 

@@ -15,6 +15,7 @@ from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.messages.formatting import quorum_text
+from quorumseal.policy.policy_config import witnesses_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
@@ -139,14 +140,16 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
 
     requires = quorum_text(rule.quorum).capitalize()
     if rule.veto and settings.veto_window:
-        window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-")
-        requires += f", followed by a {window} veto window unless everyone has answered"
+        requires += f", then up to {duration_text(settings.veto_window)} for vetoes"
     facts = [("Requires", requires)]
 
     predicted = predict_emergency(emergency, state)
     targets = [target for target, reason in predicted.items() if reason in (None, DeliveryReason.WITNESS)]
     if targets:
-        facts.append(("Publishes", f"To {describe_targets(targets)}. An upload cannot be undone."))
+        publishes = f"To {describe_targets(targets)}"
+        if DeliveryReason.WITNESS in predicted.values():
+            publishes += ", once enough witnesses are online"
+        facts.append(("Publishes", f"{publishes}. An upload cannot be undone."))
 
     ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)
     ratifiers = _describe_ratifiers(context, ratification)
@@ -156,6 +159,8 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
     if excluded := _find_excluded_requesters(ratification):
         names = names_text(excluded, you=context.name)
         expiry += f" A requester's approval does not count, so {names} cannot ratify it."
+    if any(emergency.product in key.products for key in state.policy.release_keys):
+        expiry += " GPG and cosign signatures follow the ratification."
     facts.append(("Afterward", f"{expiry} An incident report is due within {report_within}."))
 
     screen = context.screen
@@ -163,6 +168,29 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
     screen.facts(facts)
     for warning in _find_warnings(context, emergency, regular, ratifiers):
         screen.say(Severity.WARNING, warning)
+
+
+def draw_wait_command(context: CommandContext, release: ReleaseId) -> None:
+    """Suggest ``wait`` if an open emergency will be published only after people's agents have cosigned."""
+    agent = context.agent
+    open_requests = [ceremony for ceremony in agent.ceremonies(*release) if ceremony.ending is None]
+    emergency = choose_emergency(context, open_requests)
+    if emergency is None or context.as_json or agent.is_air_gapped:
+        return
+    if DeliveryReason.WITNESS not in predict_emergency(emergency.request, agent.state).values():
+        return
+
+    policy = agent.state.policy
+    witnesses = set(witnesses_of(policy).names)
+    people = sorted(witnesses & policy.persons)
+    needed = max(1, policy.log.threshold - len(witnesses - policy.persons))
+    wait = f"wait {release.argument}"
+    if needed == 1 and context.name in people:
+        context.screen.command("To publish it without delay, keep this running:", context.command(wait))
+    else:
+        who = names_text(people, "or", you=context.name)
+        label = f"To publish it without delay, {needed} of {who} must keep this running:"
+        context.screen.command(label, f"quorumseal {wait}")
 
 
 def _foresee_ratification(agent: Agent, source: Request) -> Ceremony:
@@ -229,13 +257,6 @@ def _find_warnings(
         elif reason and reason is not DeliveryReason.WITNESS:
             until = f" {until_ratified}" if reason is DeliveryReason.BREAK_GLASS else ""
             yield f"It will NOT be published to {place}{until}, because {REASONS[reason][1]}."
-
-    if DeliveryReason.WITNESS in predicted.values():
-        wait = f'keep "quorumseal wait {release.argument}" running until the veto window has ended'
-        yield f"The upload is delayed while every witness's computer is off, so {wait}."
-
-    if any(emergency.product in key.products for key in state.policy.release_keys):
-        yield f"It will lack the release key's signature, which GPG and cosign need, {until_ratified}."
 
     source = regular.request if regular else emergency
     expects_job = require_readable(state.settings).job_of(emergency.product) or source.on_behalf_of

@@ -18,6 +18,7 @@ from tests.liveness.advice import Team
 from tests.liveness.history import History
 from tests.liveness.laptops import Laptops, open_laptops
 from tests.liveness.oracle import Goal, Need
+from tests.liveness.outage import interrupt_request
 
 _REQUESTS: Final = ("request {}", "request {} FILE --accept-warnings other-request", "approve {}")
 _ATTEMPTS: Final = {
@@ -88,6 +89,9 @@ def _explore(seed: int, trace: list[str]) -> Outcome:
     org = history.org
 
     with open_laptops(org) as laptops:
+        if history.has_outage:
+            interrupt_request(history, laptops, seed, trace)
+
         team = Team(org, history.oracle, laptops, seed, trace)
         trace.append("From now on, people only follow advice.")
         team.check_repetitions()

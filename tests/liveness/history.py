@@ -29,6 +29,9 @@ _LENGTH: Final = 18
 _FIRST_SEED_WITH_ALL_EVENTS: Final = 300
 """Lower seeds keep their witnesses and seats, so fewer policy changes interrupt their releases."""
 _LENGTH_WITH_ALL_EVENTS: Final = 24
+_FIRST_SEED_WITH_OUTAGE: Final = 400
+OUTAGE_VERSION: Final = VERSIONS[-1]
+"""A history with an outage saves this version for that event, so that nobody has uploaded its files."""
 _ROLES: Final = ("engineering", "security")
 
 
@@ -42,6 +45,10 @@ class History:
     def __init__(self, seed: int, trace: list[str]) -> None:
         self._random = Random(seed)
         self._has_all_events = seed >= _FIRST_SEED_WITH_ALL_EVENTS
+        self.has_outage = seed >= _FIRST_SEED_WITH_OUTAGE
+        self._versions: list[str] = list(VERSIONS)
+        if self.has_outage:
+            self._versions.remove(OUTAGE_VERSION)
         self._trace = trace
         self.org = Organization(has_holders=seed % 2 == 1)
         self.oracle = Oracle(self.org)
@@ -84,7 +91,7 @@ class History:
     # Requests
 
     def request_release(self) -> str:
-        version = self._pick(VERSIONS)
+        version = self._pick(self._versions)
         return self._request(Action.RELEASE, version, self.org.build_of(version))
 
     def request_other_build(self) -> str:
@@ -92,7 +99,7 @@ class History:
         return self._request(Action.RELEASE, version, BUILDS[1])
 
     def request_from_ci(self) -> str:
-        request = self.org.run_job(self._pick(VERSIONS))
+        request = self.org.run_job(self._pick(self._versions))
         self.oracle.note_request(request)
         return f"CI opens {_describe(request)}."
 

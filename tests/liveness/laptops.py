@@ -53,10 +53,25 @@ class _Transport(PublishingTransport):
     def __init__(self, org: Organization) -> None:
         super().__init__(org)
         self.page_entries = 1000
+        self._writes_until_outage: int | None = None
         self.attachments = org.attachments
         for version, build in product(VERSIONS, BUILDS):
             content = content_of(version, build)
             self.artifacts[sha256(content).digest()] = content
+
+    @contextmanager
+    def outage(self, *, after_writes: int) -> Iterator[None]:
+        """Stop after this many statements and upload calls, and start again at the end of the block."""
+        self._writes_until_outage = after_writes
+        yield
+        self._writes_until_outage = None
+        self.is_down = False
+
+    def _count(self, call: str) -> None:
+        if self._writes_until_outage is not None and call in ("submit", "upload"):
+            self.is_down = self._writes_until_outage <= 0
+            self._writes_until_outage -= 1
+        super()._count(call)
 
     def get_published(self, request: str | None) -> PublishedRelease:
         published = super().get_published(request)
@@ -99,7 +114,8 @@ class _Keyboard:
 class Laptops:
     """The members' computers. Each home is created on first use, with the member's current keys."""
 
-    def __init__(self, org: Organization, terminal: int) -> None:
+    def __init__(self, org: Organization, transport: _Transport, terminal: int) -> None:
+        self.transport = transport
         self._org = org
         self._terminal = terminal
 
@@ -163,7 +179,7 @@ def open_laptops(org: Organization) -> Iterator[Laptops]:
         patch.setattr("signer_agent.releases.confirmations.MAX_WAIT_SECONDS", 0)
         patch.setattr("signer_agent.review.review.inspect_release", lambda *_: InspectionResult())
         _use_clock_of(org, patch)
-        yield Laptops(org, terminal)
+        yield Laptops(org, transport, terminal)
 
 
 def _use_clock_of(org: Organization, patch: pytest.MonkeyPatch) -> None:

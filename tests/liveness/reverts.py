@@ -12,7 +12,9 @@ from quorumseal.record.duties import _DutyFinder
 from quorumseal.replay.stops import StopTracker
 from quorumseal.rules import version_conflicts, work
 from quorumseal.rules.trial_run import TrialRun
+from signer_agent.releases import unfinished_uploads
 from signer_agent.replica import witness
+from signer_agent.requests import submission
 from tests.simulation.planted_bugs import PlantedBug
 
 
@@ -184,5 +186,17 @@ REVERTS: Final = {
         PlantedBug(root_roles_of, "name in names", "True"),
         seed=300,
         failure="Outvoted role",
+    ),
+    "the advice after an outage only resends the request": Revert(
+        PlantedBug(
+            unfinished_uploads._suggest_same_command, 'context.repeat_command("")', 'context.command("list")'
+        ),
+        seed=401,
+        failure="Lost upload",
+    ),
+    "an upload is not work": Revert(
+        PlantedBug(submission.prepare_to_send, "if params.uploads:", "if False:"),
+        seed=402,
+        failure="Lost upload",
     ),
 }

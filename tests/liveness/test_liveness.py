@@ -8,12 +8,13 @@ import pytest
 from tests.harness.signed_elsewhere import FALSE_ALARM, stop_recording
 from tests.liveness.explorer import explore
 from tests.liveness.history import EVENT_WEIGHTS, WITNESS_AND_SEAT_WEIGHTS, History
+from tests.liveness.outage import interrupt_request
 from tests.liveness.reverts import REVERTS
 
 pytestmark = pytest.mark.slow
 
-EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63, 297, 305, 312)
-DEEP_SEEDS: Final = range(400)
+EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63, 297, 305, 312, 400)
+DEEP_SEEDS: Final = range(420)
 
 
 @pytest.mark.parametrize("seed", EVERYDAY_SEEDS)
@@ -44,7 +45,7 @@ def test_no_history_has_a_dead_end_or_refused_advice(seed: int, request: pytest.
     facts = ['have a confirmed "cannot finish"' if outcome.impossible else "finish all work"]
     if outcome.waiting_witnesses:
         facts.append("run the agent of a waiting witness")
-    for event in WITNESS_AND_SEAT_WEIGHTS:
+    for event in (*WITNESS_AND_SEAT_WEIGHTS, interrupt_request):
         if event.__name__ in outcome.events:
             facts.append(f"include {event.__name__}")
 

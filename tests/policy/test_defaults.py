@@ -237,3 +237,16 @@ def test_a_break_glass_rule_is_compared_only_with_the_release_rule_of_its_produc
     kinds = {warning.kind for warning in find_warnings(*founded(file), at=START)}
 
     assert ("break_glass_no_easier" in kinds) == is_warned
+
+
+@pytest.mark.parametrize(("with_source", "is_warned"), [("widget", True), ("gadget", False)])
+def test_a_provenance_check_without_a_source_produces_a_warning(with_source: str, is_warned: bool) -> None:
+    file = FILE.replace("scan", "provenance") + f'[sources]\n{with_source} = "github.com/acme/code"\n'
+    texts = " ".join(notice_texts(find_warnings(*founded(file), at=START)))
+    assert ("No release of gadget can pass the provenance check" in texts) == is_warned
+
+
+def test_unreadable_settings_produce_no_warning_about_sources() -> None:
+    root, policy = founded(FILE.replace("scan", "provenance"))
+    warnings = find_warnings(root, replace(policy, notes={"sources": 1}), at=START)
+    assert "provenance_without_source" not in {warning.kind for warning in warnings}

@@ -90,7 +90,9 @@ def test_approving_without_the_files_needs_accept_warnings_even_at_a_terminal(pe
     (people.directory / ARTIFACT).unlink()
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == people.refused("alice", APPROVE).code == "review.warnings"
-    assert "accepting 1 warning" in people.paste("alice", answer).text
+    assert (
+        "accepting 1 warning" in people.run("alice", f"{APPROVE} --yes --accept-warnings files-missing").text
+    )
     people.build(GOOD)
     assert "--accept-warnings colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
 

@@ -7,12 +7,25 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.finding_types import warning
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.statements.notes import Extension, Report
+from signer_agent.inspection.inspector_runner import InspectionResult
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, GOOD, approval, names, rejection, rule, signer, subject
+from tests.harness.documents import (
+    ARTIFACT,
+    DAY,
+    GOOD,
+    approval,
+    names,
+    need,
+    rejection,
+    rule,
+    signer,
+    subject,
+)
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
 from tests.harness.keys import key
 
@@ -458,3 +471,33 @@ def test_a_role_that_a_thief_claimed_does_not_replace_a_veto_after_a_promotion(p
     org.resume(request)
     people.run("alice", f"reject widget@1.0 --reason Bad --yes --request {request.digest}")
     assert not org.state.open_ceremonies
+
+
+@pytest.mark.parametrize(
+    ("inspection", "option", "is_impossible"),
+    [
+        (InspectionResult(failed=names("provenance")), "", True),
+        (InspectionResult(failed=names("provenance")), "--waive provenance", False),
+        (InspectionResult(failed=names("tests")), "", False),
+        (InspectionResult.unanswered("It timed out"), "", False),
+        (
+            InspectionResult(failed=names("provenance"), findings=(warning("provenance-unverified", "No"),)),
+            "",
+            False,
+        ),
+    ],
+)
+def test_a_requester_learns_before_signing_that_the_evidence_prevents_approval(
+    people: CliOrg,
+    monkeypatch: pytest.MonkeyPatch,
+    inspection: InspectionResult,
+    option: str,
+    is_impossible: bool,
+) -> None:
+    quorum = (need("engineering"), need("security", checks="provenance"))
+    people.org.change(rules=(rule("release", quorum, ROLES, waivable=names("provenance")),))
+    monkeypatch.setattr("signer_agent.review.review.inspect_release", lambda *_: inspection)
+
+    text = people.refused("alice", f"request widget@1.0 {ARTIFACT} {option}", "no").text
+    assert ("cannot be approved, because it has no passing evidence for provenance" in text) == is_impossible
+    assert ("or with --waive provenance" in text) == is_impossible

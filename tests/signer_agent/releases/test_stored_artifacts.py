@@ -114,7 +114,7 @@ def test_a_swapped_file_is_not_reviewed(people: CliOrg) -> None:
     people.link.artifacts[DIGEST] = b"evil"
     answer = people.refused("alice", "approve widget@1.0 --yes")
     assert "does not match its hash" in answer.text
-    assert "--accept-warnings files-missing" in answer.text
+    assert "--accept-warnings files-missing" not in answer.text
 
 
 def test_a_full_disk_is_explained_and_a_retry_succeeds(

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the advice after an outage during ``request`` or ``break-glass`` finishes the work."""
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, GOOD
+from tests.harness.process_org import CommandResult
+
+pytestmark = pytest.mark.slow
+
+REQUEST = f"request widget@1.0 {ARTIFACT}"
+EMERGENCY = f"break-glass widget@1.0 {ARTIFACT} --reason Down."
+
+
+def interrupt(people: CliOrg, line: str, method: str = "submit") -> CommandResult:
+    def fail(*_: object) -> None:
+        raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(people.link, method, fail)
+        failed = people.run("rita", f"{line} --yes", exit_code=None)
+    assert failed.code == "coordinator.unreachable"
+    return failed
+
+
+def upload_commands(people: CliOrg) -> list[str]:
+    return [upload["command"] for upload in people.run("rita", "list --json").json["to_upload"]]
+
+
+@pytest.mark.parametrize("source", ["error", "list"])
+@pytest.mark.parametrize("method", ["submit", "put_artifact"])
+@pytest.mark.parametrize(("line", "requests"), [(REQUEST, 1), (EMERGENCY, 2)])
+def test_the_suggested_command_finishes_the_request(
+    people: CliOrg, line: str, requests: int, method: str, source: str
+) -> None:
+    advice = interrupt(people, line, method)
+    assert "quorumseal list" not in advice.err
+    if source == "list":
+        advice = people.run("rita", "list")
+
+    people.paste("rita", advice)
+    assert list(people.link.artifacts.values()) == [GOOD]
+    assert len(people.ceremony_states()) == requests
+    assert upload_commands(people) == []
+
+
+@pytest.mark.parametrize("line", [REQUEST, EMERGENCY])
+def test_an_outage_at_the_prompt_suggests_the_same_command(people: CliOrg, line: str) -> None:
+    def stop() -> str:
+        people.link.is_down = True
+        return "yes"
+
+    assert people.run("rita", line, stop, exit_code=None).err.endswith(f"quorumseal {line}\n")
+
+
+def test_the_command_returns_to_the_directory_of_the_files(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    interrupt(people, REQUEST)
+    monkeypatch.chdir("..")
+    assert upload_commands(people) == [f"cd {people.directory} && quorumseal {REQUEST} --yes"]
+
+
+def test_the_duty_outlasts_a_policy_change_and_a_request_without_files(people: CliOrg) -> None:
+    interrupt(people, REQUEST, "put_artifact")
+    people.org.change()
+    people.run("rita", "request widget@1.0 --yes")
+    assert upload_commands(people) == [f"quorumseal {REQUEST} --yes"]
+
+
+@pytest.mark.parametrize("line", [REQUEST, EMERGENCY])
+def test_nobody_is_told_to_finish_a_canceled_request(people: CliOrg, line: str) -> None:
+    interrupt(people, line, "put_artifact")
+    people.org.cancel(people.ceremony_states()[-1].request, "rita")
+    assert upload_commands(people) == []
+
+
+def test_nobody_is_told_to_upload_embargoed_files(people: CliOrg) -> None:
+    interrupt(people, f"{REQUEST} --no-upload")
+    assert upload_commands(people) == []
+
+
+def test_an_approver_is_told_to_ask_for_the_upload(people: CliOrg) -> None:
+    interrupt(people, REQUEST, "put_artifact")
+    (people.directory / ARTIFACT).unlink()
+    text = people.refused("alice", "approve widget@1.0 --yes").text
+    assert "Ask the requester to upload them" in text
+    assert "--accept-warnings" not in text
