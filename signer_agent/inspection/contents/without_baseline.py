@@ -3,8 +3,8 @@
 
 Without a previous version, the rules report all contents as new. That is misleading in two cases, each of
 which has a function here: in a product's first release, and if the previous release exists but its files are
-unavailable. Neither function lowers or removes a critical finding, so an attacker cannot get rid of one by
-withholding the previous release.
+unavailable. The second function never lowers or removes a critical finding, so an attacker cannot get rid of
+one by withholding the previous release. The first lowers only ``setup.py``, which remains a warning.
 """
 
 import re
@@ -35,7 +35,15 @@ def reassess_first_release(
             observation = _without_comparison(observation)
         if observation.severity is Severity.WARNING and _is_ordinary(observation, folded_names):
             observation = replace(observation, severity=Severity.FACT)
+        if _is_setup_script(observation):
+            observation = replace(_without_comparison(observation), severity=Severity.WARNING)
         yield observation
+
+
+def _is_setup_script(observation: Observation) -> bool:
+    """Return whether an observation is about ``setup.py``, which many ordinary source distributions have."""
+    file_names = [detail.text for detail in observation.details if not detail.sign]
+    return observation.code == "install-script" and file_names[:1] == ["setup.py"]
 
 
 def _is_ordinary(observation: Observation, names: Sequence[str]) -> bool:

@@ -7,5 +7,6 @@ forms in ``exemptions``, such as a line that only sets the version. An option or
 heard of therefore causes a warning instead of silence (ADR 31).
 
 ``npm`` compares package.json, which is the only controlling file that is parsed, and checks the settings that
-``npm publish`` obeys. ``controlling_files`` applies the tables to two inventories.
+``npm publish`` obeys. ``controlling_files`` applies the tables to two inventories, and ``significant_lines``
+chooses what to quote from a long change.
 """

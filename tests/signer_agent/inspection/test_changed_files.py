@@ -159,7 +159,7 @@ def test_a_long_change_to_one_controlling_file_does_not_push_another_out_of_the_
     hostile = {"a.lock": "".join(f"{number}\n" for number in range(100)), "z.toml": "spy"}
     old, new = (("1", {"w.tar.gz": source_distribution("1", files)}) for files in ({}, hostile))
     finding = examine(update(tmp_path, old, new)).findings[0]
-    assert finding.message.endswith("(10 of 103 shown)")
+    assert finding.message.endswith("(12 of 103 shown)")
     assert finding.details[-2:] == ("z.toml (new)", "+ spy")
 
 

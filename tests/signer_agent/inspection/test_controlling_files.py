@@ -364,8 +364,8 @@ def test_a_removed_line_is_quoted_next_to_its_replacement() -> None:
     assert warnings_of(old, new) == [(CHANGED, "pyproject.toml", *lines)]
 
 
-def test_a_shortened_excerpt_does_not_end_between_a_line_and_its_replacement() -> None:
+def test_a_shortened_excerpt_quotes_the_new_lines_instead_of_the_old_ones() -> None:
     old = sdist("".join(f"key{number} = old\n" for number in range(20)))
     new = sdist("".join(f"key{number} = new\n" for number in range(20)))
     finding = merge_findings(findings_of(old, new))[0]
-    assert finding.details[-3:] == ("- key6 = old", "+ key6 = new", "+ key7 = new")
+    assert finding.details == ("pyproject.toml", *(f"+ key{number} = new" for number in range(11)))
