@@ -5,8 +5,9 @@ Everything that a publisher attaches has a marker, which is an annotation that n
 rule: remove everything that has the marker, then search again, and fail unless nothing is found. A search
 that cannot be completed is a failure too.
 
-The search covers both tagged lists, and referrers of every type. Harbor lists each manifest that ever had the
-``.sig`` tag as a referrer, and counts it as a signature until it is deleted by digest.
+The search covers both tagged lists, referrers of every type, and every manifest in the publisher's own
+record. It is complete only if the referrers API returns a list, or the record is complete. Harbor lists each
+manifest that ever had the ``.sig`` tag as a referrer, and counts it as a signature until it is deleted.
 
 Harbor deletes an index's entries and a manifest's referrers along with it, and someone with push access can
 put other releases' content among them. A withdrawal therefore deletes only manifests that have neither.
@@ -15,47 +16,45 @@ Someone with push access can attach a copy of a signature without the marker. No
 """
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, TypeAlias
 
+from quorumseal.errors import UserFacingError
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.errors import ImageError
 from quorumseal.oci.image_parser import MANIFESTS, digest_in
-from quorumseal.oci.referrers import annotations_of, require_referrers
+from quorumseal.oci.referrers import annotations_of
 from quorumseal.oci.registry import FetchedManifest, Repository
-from quorumseal.oci.tagged_lists import Entry, FallbackIndex, SignatureList, TaggedList
+from quorumseal.oci.tagged_lists import Entry, FallbackIndex, SignatureList, TaggedList, descriptor_of
 
 Marker: TypeAlias = Mapping[str, str]
 
 
-def remove_marked(repository: Repository, image: str, marker: Marker, *, related: Sequence[str] = ()) -> None:
-    """Remove an image's attachments and signatures that have the marker, and confirm that none remains.
-
-    Args:
-        related: The digests of the same release's images and their platforms.
-    """
-    signatures = SignatureList(repository, image)
+def remove_marked(repository: Repository, image: str, marker: Marker, record: AttachmentRecord) -> None:
+    """Remove an image's attachments and signatures that have the marker, and confirm that none remains."""
+    signatures = SignatureList(repository, image, record)
     fallback = FallbackIndex(repository, image)
 
     # 1. Attempt every removal, so that one refusal does not leave the other proofs in place.
-    failures = list[ImageError]()
+    failures = list[UserFacingError]()
     with _collecting(failures):
         _remove_entries(signatures, marker)
     with _collecting(failures):
-        unlisted = _remove_entries(fallback, marker)
-        _delete_unlisted(repository, image, unlisted, marker)
-    for referrer in repository.referrers(image) or ():
+        _remove_entries(fallback, marker)
+    marked, _ = _search(repository, image, marker, record)
+    for entry in marked:
         with _collecting(failures):
-            if _is_marked_referrer(repository, referrer, marker):
-                _check_not_shared(signatures, digest_in(referrer), marker)
-                _delete_alone(repository, digest_in(referrer), referrer.get("mediaType"))
+            _check_not_shared(signatures, digest_in(entry), marker)
+            _delete_alone(repository, digest_in(entry), entry.get("mediaType"))
 
     # 2. Only what the registry returns now decides the result.
     remaining = [tagged.tag for tagged in (signatures, fallback) if _contains_marker(tagged.find(), marker)]
-    for referrer in require_referrers(repository, image, related):
-        if _is_marked_referrer(repository, referrer, marker):
-            remaining.append(digest_in(referrer))
+    marked, search_failures = _search(repository, image, marker, record)
+    remaining += [digest_in(entry) for entry in marked]
 
+    if search_failures:
+        raise search_failures[0]
     if remaining and failures:
         raise failures[0]
     if remaining:
@@ -63,35 +62,62 @@ def remove_marked(repository: Repository, image: str, marker: Marker, *, related
         raise ImageError("image.not_deleted", reason, "Delete it with the registry's own tools.")
 
 
-def _remove_entries(tagged: TaggedList, marker: Marker) -> list[Entry]:
-    """Remove the marked entries from a tagged list, and return them."""
+def _search(
+    repository: Repository, image: str, marker: Marker, record: AttachmentRecord
+) -> tuple[list[Entry], list[UserFacingError]]:
+    """Return the listed or recorded manifests with the marker, and the reasons why there may be more."""
+    marked = list[Entry]()
+    failures = list[UserFacingError]()
+
+    referrers = repository.referrers(image)
+    listed = set[str]()
+    for referrer in referrers or ():
+        with _collecting(failures):
+            listed.add(digest_in(referrer))
+            if _is_marked_referrer(repository, referrer, marker):
+                marked.append(referrer)
+
+    recorded = set[str]()
+    with _collecting(failures):
+        recorded = record.manifests_of(image)
+        if referrers is None and not record.is_complete():
+            raise _unchecked_error(
+                f"{repository} did not list the attachments, and this computer has no complete record "
+                "of them, so some may remain"
+            )
+
+    for digest in sorted(recorded - listed):
+        with _collecting(failures):
+            manifest = repository.find_served_manifest(digest)
+            if referrers is None and manifest is None and not repository.lacks_manifest(digest):
+                raise _unchecked_error(f"{repository} did not say whether {digest} is gone")
+            if manifest and _contains_marker(manifest, marker):
+                marked.append(descriptor_of(manifest.data, manifest.media_type))
+    return marked, failures
+
+
+def _unchecked_error(cause: str) -> ImageError:
+    reason = f"The withdrawal could not be checked. {cause}"
+    next_step = "Ask the registry's operator to check its referrers API, or to delete any attachments."
+    return ImageError("image.unreachable", reason, next_step)
+
+
+def _remove_entries(tagged: TaggedList, marker: Marker) -> None:
+    """Remove the marked entries from a tagged list."""
     manifest = tagged.find()
     if manifest is None or not _contains_marker(manifest, marker):
-        return []
+        return
 
     entries = tagged.entries_in(manifest)
-    removed = [entry for entry in entries if _has_marker(entry, marker)]
     kept = [entry for entry in entries if not _has_marker(entry, marker)]
     if not kept:
         # An empty list is the last resort, because Harbor's retention rules count it as an image.
         with suppress(ImageError):
             _delete_alone(tagged.repository, manifest.digest, manifest.media_type)
         if tagged.find() is None:
-            return removed
+            return
 
-    tagged.repository.push_manifest(tagged.tag, tagged.build(kept))
-    return removed
-
-
-def _delete_unlisted(repository: Repository, image: str, entries: list[Entry], marker: Marker) -> None:
-    """Try to delete attachments, which a registry would list again if it gained the referrers API."""
-    for entry in entries:
-        with suppress(ImageError):
-            # A forged entry can name any manifest, so only the manifest itself says whose it is.
-            manifest = repository.fetch_manifest(digest_in(entry))
-            fields = manifest.read()
-            if _has_marker(fields, marker) and digest_in(fields.get("subject")) == image:
-                _delete_alone(repository, manifest.digest, manifest.media_type)
+    tagged.replace(manifest, tagged.build(kept))
 
 
 def _delete_alone(repository: Repository, digest: str, media_type: object) -> None:
@@ -151,8 +177,8 @@ def _contains_marker(manifest: FetchedManifest | None, marker: Marker) -> bool:
 
 
 @contextmanager
-def _collecting(failures: list[ImageError]) -> Iterator[None]:
+def _collecting(failures: list[UserFacingError]) -> Iterator[None]:
     try:
         yield
-    except ImageError as failure:
+    except UserFacingError as failure:
         failures.append(failure)

@@ -19,6 +19,7 @@ from argparse import ArgumentParser
 from collections.abc import Callable
 from datetime import UTC, datetime
 from mmap import mmap
+from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final, TypeAlias
 
@@ -31,6 +32,7 @@ from quorumseal.kernel.trust_file import read_trust
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.messages.errors import explain_to_member
 from quorumseal.oci import referrers
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.errors import ImageError
 from quorumseal.oci.image import inspect_image
 from quorumseal.oci.image_parser import INDEXES, objects_in, read_descriptor
@@ -80,6 +82,7 @@ def deliver(connect: Connect, address: str, *, is_latest: bool) -> None:
     is_permanent = ceremony.until is None
     signed = _open_signatures(release, trust.organization, image) if is_permanent else []
 
+    record = _record(address, ceremony.request.product, ceremony.request.version)
     repository = connect(address, True)
     _check_tag(repository, image, ceremony.request, status)
     sboms = {sbom.name: _load_sbom(sbom, repository) for sbom in sboms_in(ceremony.request.artifacts)}
@@ -93,11 +96,13 @@ def deliver(connect: Connect, address: str, *, is_latest: bool) -> None:
     public = f"{image.pinned}, and may be signed"
     try:
         for signatures in signed:
-            _attach_signatures(repository, image, signatures, marker)
-        referrers.push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=marker)
+            _attach_signatures(repository, image, signatures, marker, record)
+        referrers.push_attachment(
+            repository, image.digest, BUNDLE_TYPE, bundle, annotations=marker, record=record
+        )
         for name, sbom in sboms.items():
             referrers.push_attachment(
-                repository, image.digest, sbom_media_type(name), sbom, annotations=marker
+                repository, image.digest, sbom_media_type(name), sbom, annotations=marker, record=record
             )
 
         for tag in tags:
@@ -116,13 +121,16 @@ def withdraw(connect: Connect, address: str) -> None:
     Every digest is attempted before the first error is raised, so that as little as possible stays signed.
     """
     repository = connect(address, True)
-    marker = _marker(_variable("QUORUMSEAL_PRODUCT"), _variable("QUORUMSEAL_VERSION"))
+    product = _variable("QUORUMSEAL_PRODUCT")
+    version = _variable("QUORUMSEAL_VERSION")
+    marker = _marker(product, version)
+    record = _record(address, product, version)
 
     digests = _variable("QUORUMSEAL_IMAGES").split()
     failures = []
     for digest in digests:
         try:
-            remove_marked(repository, digest, marker, related=digests)
+            remove_marked(repository, digest, marker, record)
         except UserFacingError as failure:
             failures.append(failure)
 
@@ -134,6 +142,11 @@ def withdraw(connect: Connect, address: str) -> None:
 def _marker(product: str, version: str) -> dict[str, str]:
     """Return the annotation of a release's attachments, which a withdrawal uses to spare all others."""
     return {"dev.quorumseal.release": f"{product}@{version}"}
+
+
+def _record(address: str, product: str, version: str) -> AttachmentRecord:
+    path = Path(_variable("QUORUMSEAL_ATTACHMENTS"))
+    return AttachmentRecord(path, f"oci:{address}", f"{product}@{version}")
 
 
 def _variable(name: str) -> str:
@@ -245,7 +258,11 @@ def _open_signatures(release: VerifiedRelease, organization: str, image: Request
 
 
 def _attach_signatures(
-    repository: Repository, image: RequestedImage, signatures: FieldReader, marker: dict[str, str]
+    repository: Repository,
+    image: RequestedImage,
+    signatures: FieldReader,
+    marker: dict[str, str],
+    record: AttachmentRecord,
 ) -> None:
     """Attach the release key's signatures, both as a Sigstore bundle and in the simple signing format."""
     # These come first, because an attachment needs to read the image, which Harbor may block until then.
@@ -253,10 +270,12 @@ def _attach_signatures(
         annotations = marker | {_SIGNATURE: simple.text("signature")}
         digest = simple.text("digest")
         payload = simple.text("payload").encode()
-        referrers.add_signature(repository, digest, _SIMPLE, payload, annotations)
+        referrers.add_signature(repository, digest, _SIMPLE, payload, annotations, record=record)
 
     bundle = signatures.text("bundle").encode()
-    referrers.push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | marker)
+    referrers.push_attachment(
+        repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | marker, record=record
+    )
 
 
 def _copy_image(image: RequestedImage, staging: Repository, destination: Repository) -> FetchedManifest:

@@ -16,6 +16,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.oci import referrers
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image import inspect_image
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
@@ -175,6 +176,9 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
     wait_until("all files are published", lambda: team.run("alice", fetch).json["signing_delay"] is None)
     shutil.copy(team.computer("consumer") / "trust.json", offer.directory)
+    AttachmentRecord(
+        offer.directory / "attachments.txt", f"oci:{offer.repository}", f"widget@{version}"
+    ).begin()
     _run_target(offer, version)
     return offer
 
@@ -188,6 +192,7 @@ def _run_target(offer: Offer, version: str, option: str = "") -> None:
         "BUNDLE": f"widget@{version}.quorumseal.json",
         "STATUS": "status.json",
         "TRUST": "trust.json",
+        "ATTACHMENTS": "attachments.txt",
         "IMAGES": " ".join([offer.digest, *(platform.digest for platform in platforms)]),
     }
     environment = {f"QUORUMSEAL_{name}": value for name, value in variables.items()}

@@ -11,6 +11,7 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.oci import referrers
 from quorumseal.oci import registry as registries
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image_parser import INDEX, MANIFEST, MAX_MANIFEST_BYTES
 from quorumseal.oci.referrers import (
     add_signature,
@@ -71,25 +72,29 @@ def test_adding_a_signature_keeps_the_existing_signatures(registry: FakeRegistry
 
 @pytest.mark.slow
 def test_only_attachments_and_signatures_with_matching_annotations_are_removed(
-    registry: FakeRegistry,
+    registry: FakeRegistry, record: AttachmentRecord
 ) -> None:
+    record.begin()
     repository = registry.repository()
     mine = {"of": "one"}
     other = {"of": "another"}
     for data, said in ((b"one", mine), (b"two", other)):
-        push_attachment(repository, IMAGE, KIND, data, annotations=said)
-        add_signature(repository, IMAGE, KIND, b"the same", said)
+        push_attachment(repository, IMAGE, KIND, data, annotations=said, record=record)
+        add_signature(repository, IMAGE, KIND, b"the same", said, record=record)
     for _ in range(2):
-        remove_marked(repository, IMAGE, mine)
+        remove_marked(repository, IMAGE, mine, record)
         assert list(fetch_attachments(repository, IMAGE, KIND)) == [b"two"]
         layers = repository.fetch_manifest(f"{TAG}.sig").read()["layers"]
         assert [layer["annotations"] for layer in layers] == [other]
 
 
-def test_a_malformed_referrers_list_does_not_prevent_removing_an_attachment(registry: FakeRegistry) -> None:
+def test_a_malformed_referrers_list_does_not_prevent_removing_an_attachment(
+    registry: FakeRegistry, record: AttachmentRecord
+) -> None:
     """Other tools may accept a list that Quorumseal rejects, and would still find the attachment in it."""
+    record.begin()
     repository = registry.repository()
-    push_attachment(repository, IMAGE, KIND, b"one", annotations={"of": "one"})
+    push_attachment(repository, IMAGE, KIND, b"one", annotations={"of": "one"}, record=record)
     if registry.lists_referrers:
         said = {"mediaType": MANIFEST, "artifactType": KIND, "subject": {"digest": IMAGE}, "Layers": []}
         document = FetchedManifest(data=json.dumps(said).encode(), media_type=MANIFEST)
@@ -98,7 +103,7 @@ def test_a_malformed_referrers_list_does_not_prevent_removing_an_attachment(regi
         listed = repository.fetch_manifest(TAG).read()["manifests"]
         index = {"mediaType": INDEX, "manifests": [*listed, {"digest": "sha512:1"}]}
         repository.push_manifest(TAG, FetchedManifest(data=json.dumps(index).encode(), media_type=INDEX))
-    remove_marked(repository, IMAGE, {"of": "one"})
+    remove_marked(repository, IMAGE, {"of": "one"}, record)
     assert b"one" not in [*_readable(fetch_attachments(repository, IMAGE, KIND))]
 
 
@@ -223,13 +228,14 @@ def _publish_over(registry: FakeRegistry, there: dict[str, object]) -> None:
 
 
 def test_an_overflowing_json_number_does_not_prevent_removing_a_signature(
-    registry: FakeRegistry,
+    registry: FakeRegistry, record: AttachmentRecord
 ) -> None:
-    push_attachment(registry.repository(), IMAGE, KIND, b"bundle", annotations={"ours": "a"})
+    record.begin()
+    push_attachment(registry.repository(), IMAGE, KIND, b"bundle", annotations={"ours": "a"}, record=record)
     layers = [{"digest": IMAGE, "annotations": {"ours": "a"}}, {"digest": IMAGE, "more": 0.5}]
     there = json.dumps({"layers": layers}).replace("0.5", "1e999").encode()
     registry.repository().push_manifest(f"{TAG}.sig", FetchedManifest(data=there, media_type=MANIFEST))
-    remove_marked(registry.repository(), IMAGE, {"ours": "a"})
+    remove_marked(registry.repository(), IMAGE, {"ours": "a"}, record)
     assert registry.repository().find_manifest(f"{TAG}.sig") is None
 
 

@@ -11,8 +11,11 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, write_file
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image import hash_of
+from quorumseal.oci.image_parser import INDEX
 from quorumseal.oci.referrers import fetch_attachments, push_attachment
+from quorumseal.oci.tagged_lists import build_manifest
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.release_key.signature_directory import write_signature_files
@@ -32,6 +35,7 @@ from tests.release_key.harness import listing
 pytestmark = pytest.mark.slow
 
 STAGING = "staging/candidates"
+RECORD = Path("image-attachments.txt")
 SBOM = "widget.cdx.json"
 
 
@@ -50,8 +54,10 @@ class Publisher:
         location = f"oci:{self.registry.host}/widget"
         image_target = Target(name="image", product="widget", files=(), staging=staging, location=location)
         site.change_policy(notes=replace(SETTINGS, targets=(image_target,)).to_json())
+        monkeypatch.setenv("QUORUMSEAL_ATTACHMENTS", str(RECORD))
 
     def release(self, version: str = "1.0", action: Action = Action.RELEASE) -> Request:
+        AttachmentRecord(RECORD, f"oci:{self.registry.host}/widget", f"widget@{version}").begin()
         return self.site.commit(version, self.site.push("candidate", version, STAGING), action)
 
     def run(self, version: str = "1.0", *options: str, name: str = "widget", latest: str = "") -> int:
@@ -572,3 +578,39 @@ def test_saving_an_sbom_fails_if_the_release_has_none(harbor: Publisher) -> None
     harbor.signed_release()
     assert harbor.run() == 0
     assert harbor.verify("1.0", "--save-sbom", "saved") == "image.no_sbom"
+
+
+@pytest.mark.parametrize("deletes", [True, False])
+@pytest.mark.parametrize("missing", ["header", "image"])
+def test_a_broken_referrers_api_and_a_planted_index_cause_no_false_withdrawal(
+    publisher: Publisher, missing: str, deletes: bool
+) -> None:
+    registry = publisher.registry
+    request = publisher.signed_release()
+    image = digest_text(request.artifacts[0])
+    assert publisher.run() == 0
+    registry.manifests["widget", image.replace(":", "-")] = build_manifest(INDEX, manifests=[])
+    registry.deletes = deletes
+    if missing == "image":
+        registry.lies[f"GET /v2/widget/referrers/{image}"] = Reply(404)
+        del registry.manifests["widget", image]
+    else:
+        registry.lists_referrers = False  # This also drops the OCI-Subject header.
+
+    exit_code = publisher.run("1.0", "--withdraw")
+
+    registry.lists_referrers = True
+    registry.lies.clear()
+    expected = (0, (0, 0, 0, 0)) if deletes else (1, (1, 1, 0, 0))
+    assert (exit_code, publisher.attached(request)) == expected
+
+
+def test_a_record_that_was_lost_and_written_again_proves_no_withdrawal(publisher: Publisher) -> None:
+    publisher.signed_release()
+    assert publisher.run() == 0
+    RECORD.unlink()
+    assert publisher.run() == 0
+    publisher.registry.lists_referrers = False
+
+    assert publisher.run("1.0", "--withdraw") == 1
+    assert "could not be checked" in publisher.error

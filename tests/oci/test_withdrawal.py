@@ -5,13 +5,14 @@ import json
 
 import pytest
 
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image_parser import INDEX, MANIFEST
 from quorumseal.oci.referrers import add_signature, fetch_attachments, push_attachment
 from quorumseal.oci.registry import FetchedManifest
 from quorumseal.oci.tagged_lists import FallbackIndex, build_manifest, descriptor_of
 from quorumseal.oci.withdrawal import remove_marked
 from tests.harness.database_org import refuses
-from tests.oci.fake_registry import SIMPLE_SIGNING, FakeRegistry, Reply
+from tests.oci.fake_registry import SIMPLE_SIGNING, FakeRegistry, Reply, refusal
 from tests.oci.small_image import small_image
 
 IMAGE = small_image().digest
@@ -40,58 +41,68 @@ def signers(harbor: FakeRegistry) -> list[dict[str, str]]:
     return [layer["annotations"] for manifest in manifests for layer in manifest["layers"]]
 
 
-def test_a_withdrawal_leaves_neither_a_former_signature_list_nor_an_empty_one(harbor: FakeRegistry) -> None:
+def test_a_withdrawal_leaves_neither_a_former_signature_list_nor_an_empty_one(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
     before = dict(harbor.manifests)
     sign(harbor, OURS)
     sign(harbor, OURS | {"signature": "by a new key"})
     push_attachment(harbor.repository(), IMAGE, "any/kind", b"ours", annotations=OURS)
 
-    remove_marked(harbor.repository(), IMAGE, OURS)
+    remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert harbor.manifests == before
 
 
 @pytest.mark.parametrize("other", [THEIRS, {"release": "1.0.1"}])
-def test_other_signatures_and_attachments_survive(harbor: FakeRegistry, other: dict[str, str]) -> None:
+def test_other_signatures_and_attachments_survive(
+    harbor: FakeRegistry, other: dict[str, str], record: AttachmentRecord
+) -> None:
     sign(harbor, OURS)
     sign(harbor, other)
     push_attachment(harbor.repository(), IMAGE, "any/kind", b"theirs", annotations=other)
 
-    remove_marked(harbor.repository(), IMAGE, OURS)
+    remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert signers(harbor) == [other]
     assert list(fetch_attachments(harbor.repository(), IMAGE, "any/kind")) == [b"theirs"]
 
 
-def test_an_ambiguous_list_neither_hides_our_signature_nor_loses_another(harbor: FakeRegistry) -> None:
+def test_an_ambiguous_list_neither_hides_our_signature_nor_loses_another(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
     sign(harbor, OURS)
     sign(harbor, THEIRS)
     data = harbor.manifests["widget", TAG].data.replace(b"release", rb"r\u0065lease")
     ambiguous = FetchedManifest(data=b'{"layers":[],' + data[1:], media_type=MANIFEST)
     harbor.repository().push_manifest(TAG, ambiguous)
 
-    remove_marked(harbor.repository(), IMAGE, OURS)
+    remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert signers(harbor) == [THEIRS]
 
 
-def test_a_shared_list_that_cannot_be_rewritten_is_not_deleted(harbor: FakeRegistry) -> None:
+def test_a_shared_list_that_cannot_be_rewritten_is_not_deleted(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
     sign(harbor, OURS)
     sign(harbor, THEIRS)
     harbor.lies[f"PUT /v2/widget/manifests/{TAG}"] = Reply(503)
 
     with refuses("image.unreachable"):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
     assert signers(harbor) == [OURS, THEIRS]
 
 
-def test_the_only_copy_of_another_signature_is_neither_deleted_nor_tagged(harbor: FakeRegistry) -> None:
+def test_the_only_copy_of_another_signature_is_neither_deleted_nor_tagged(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
     sign(harbor, OURS)
     sign(harbor, THEIRS)
     del harbor.manifests["widget", TAG]
 
     with refuses("image.not_deleted", match="other signatures"):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
     assert signers(harbor) == [OURS, THEIRS]
     assert TAG not in harbor.tags()
 
@@ -105,24 +116,26 @@ def test_the_only_copy_of_another_signature_is_neither_deleted_nor_tagged(harbor
     ],
 )
 def test_a_former_list_that_stays_or_is_unreadable_fails_the_withdrawal(
-    harbor: FakeRegistry, method: str, status: int, code: str
+    harbor: FakeRegistry, method: str, status: int, code: str, record: AttachmentRecord
 ) -> None:
     former = sign(harbor, OURS)
     sign(harbor, OURS | {"signature": "by a new key"})
     harbor.lies[f"{method} /v2/widget/manifests/{former}"] = Reply(status)
 
     with refuses(code):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
     assert signers(harbor) == [OURS]
 
 
 @pytest.mark.parametrize("link", ['<gone>; rel="next"', '<a>; rel="prev" , <gone>; type="b"; rel=next'])
-def test_a_truncated_referrers_list_fails_the_withdrawal(harbor: FakeRegistry, link: str) -> None:
+def test_a_truncated_referrers_list_fails_the_withdrawal(
+    harbor: FakeRegistry, link: str, record: AttachmentRecord
+) -> None:
     first_page = Reply(body=b'{"manifests": []}', headers={"Content-Type": INDEX, "Link": link})
     harbor.lies[f"GET /v2/widget/referrers/{IMAGE}"] = first_page
 
     with refuses("image.unreachable", match="only some referrers"):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
 
 
 def place_fallback_index(registry: FakeRegistry) -> None:
@@ -137,7 +150,9 @@ def place_other_release(registry: FakeRegistry) -> FetchedManifest:
 
 
 @pytest.mark.parametrize("attached_to", ["image", "signature"])
-def test_an_attached_index_cannot_get_another_release_deleted(harbor: FakeRegistry, attached_to: str) -> None:
+def test_an_attached_index_cannot_get_another_release_deleted(
+    harbor: FakeRegistry, attached_to: str, record: AttachmentRecord
+) -> None:
     subjects = {"image": IMAGE, "signature": sign(harbor, OURS)}
     other = place_other_release(harbor)
     entries = [descriptor_of(other.data, MANIFEST)]
@@ -147,18 +162,20 @@ def test_an_attached_index_cannot_get_another_release_deleted(harbor: FakeRegist
     harbor.repository().push_manifest(trap.digest, trap)
 
     with refuses("image.not_deleted", match="other content"):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
     assert ("widget", other.digest) in harbor.manifests
 
 
 @pytest.mark.parametrize("tag", [TAG, TAG.removesuffix(".sig")])
-def test_a_tagged_index_is_overwritten_and_its_forged_entry_survives(harbor: FakeRegistry, tag: str) -> None:
+def test_a_tagged_index_is_overwritten_and_its_forged_entry_survives(
+    harbor: FakeRegistry, tag: str, record: AttachmentRecord
+) -> None:
     harbor.signed_only = ""
     other = place_other_release(harbor)
     trap = build_manifest(INDEX, manifests=[descriptor_of(other.data, MANIFEST) | {"annotations": OURS}])
     harbor.repository().push_manifest(tag, trap)
 
-    remove_marked(harbor.repository(), IMAGE, OURS)
+    remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert harbor.manifests["widget", tag] != trap
     assert ("widget", other.digest) in harbor.manifests
@@ -167,7 +184,7 @@ def test_a_tagged_index_is_overwritten_and_its_forged_entry_survives(harbor: Fak
 @pytest.mark.parametrize("signed_only", ["widget", ""])
 @pytest.mark.parametrize("reply", [Reply(404), Reply(400), Reply(200, b"<html>")])
 def test_a_broken_referrers_api_fails_the_withdrawal_despite_an_old_fallback_index(
-    harbor: FakeRegistry, reply: Reply, signed_only: str
+    harbor: FakeRegistry, reply: Reply, signed_only: str, record: AttachmentRecord
 ) -> None:
     harbor.signed_only = signed_only
     place_fallback_index(harbor)
@@ -176,14 +193,17 @@ def test_a_broken_referrers_api_fails_the_withdrawal_despite_an_old_fallback_ind
     harbor.lies[f"GET /v2/widget/referrers/{IMAGE}"] = reply
 
     with refuses("image.unreachable", match="some may remain"):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
 
 
 @pytest.mark.parametrize("missing", ["header", "image"])
-def test_a_broken_referrers_api_cannot_pass_for_a_missing_one(registry: FakeRegistry, missing: str) -> None:
+def test_a_broken_referrers_api_cannot_pass_for_a_missing_one(
+    registry: FakeRegistry, missing: str, record: AttachmentRecord
+) -> None:
     small_image().place(registry, "1.0")
     repository = registry.repository()
     push_attachment(repository, IMAGE, "any/kind", b"ours", annotations=OURS)
+    place_fallback_index(registry)
     registry.lies[f"GET /v2/widget/referrers/{IMAGE}"] = Reply(404)
     if missing == "image":
         repository.delete_manifest(IMAGE)
@@ -191,40 +211,44 @@ def test_a_broken_referrers_api_cannot_pass_for_a_missing_one(registry: FakeRegi
         registry.lists_referrers = False  # This also drops the OCI-Subject header.
 
     with refuses("image.unreachable", match="could not be checked"):
-        remove_marked(repository, IMAGE, OURS)
+        remove_marked(repository, IMAGE, OURS, record)
 
     registry.lists_referrers = True
     registry.lies.clear()
     assert list(fetch_attachments(repository, IMAGE, "any/kind")) == [b"ours"]
-    remove_marked(repository, IMAGE, OURS)
+    remove_marked(repository, IMAGE, OURS, record)
     assert repository.referrers(IMAGE) == []
 
 
-def test_a_platform_needs_no_fallback_index_of_its_own(registry: FakeRegistry) -> None:
+def test_a_platform_needs_no_fallback_index_of_its_own(
+    registry: FakeRegistry, record: AttachmentRecord
+) -> None:
+    record.begin()
     registry.lists_referrers = False
-    place_fallback_index(registry)
     platform = place_other_release(registry).digest
     before = dict(registry.manifests)
-    add_signature(registry.repository(), platform, SIMPLE_SIGNING, b"payload", OURS)
+    add_signature(registry.repository(), platform, SIMPLE_SIGNING, b"payload", OURS, record=record)
 
-    remove_marked(registry.repository(), platform, OURS, related=[IMAGE, platform])
+    remove_marked(registry.repository(), platform, OURS, record)
 
     assert registry.manifests == before
 
 
-def test_a_bare_404_does_not_show_that_an_image_was_never_delivered(harbor: FakeRegistry) -> None:
+def test_a_bare_404_does_not_show_that_an_image_was_never_delivered(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
     harbor.signed_only = ""
     place_fallback_index(harbor)
     for kind in ("referrers", "manifests"):
         harbor.lies[f"GET /v2/widget/{kind}/{IMAGE}"] = Reply(404)
 
     with refuses("image.unreachable", match="some may remain"):
-        remove_marked(harbor.repository(), IMAGE, OURS)
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
 
 
 @pytest.mark.parametrize("is_copied", [False, True])
-def test_an_unfinished_delivery_cannot_be_checked_without_the_api(
-    registry: FakeRegistry, is_copied: bool
+def test_an_unfinished_delivery_cannot_be_checked_without_the_api_or_a_record(
+    registry: FakeRegistry, is_copied: bool, record: AttachmentRecord
 ) -> None:
     registry.lists_referrers = False
     if is_copied:
@@ -232,22 +256,48 @@ def test_an_unfinished_delivery_cannot_be_checked_without_the_api(
     before = dict(registry.manifests)
 
     with refuses("image.unreachable", match="could not be checked"):
-        remove_marked(registry.repository(), IMAGE, OURS)
+        remove_marked(registry.repository(), IMAGE, OURS, record)
     assert registry.manifests == before
 
 
-@pytest.mark.parametrize(("deletes", "left"), [(True, []), (False, [b"ours"])])
-def test_an_unlisted_attachment_is_deleted_if_possible(
-    registry: FakeRegistry, deletes: bool, left: list[bytes]
+@pytest.mark.parametrize(
+    ("method", "reply", "code"),
+    [
+        ("DELETE", Reply(405), "image.not_deleted"),
+        ("DELETE", Reply(202), "image.not_deleted"),
+        ("GET", Reply(404), "image.unreachable"),
+        ("GET", refusal("PROJECTPOLICYVIOLATION", "Not signed."), "image.unreachable"),
+    ],
+)
+def test_a_withdrawal_fails_until_the_registry_says_that_a_recorded_attachment_is_gone(
+    registry: FakeRegistry, record: AttachmentRecord, method: str, reply: Reply, code: str
 ) -> None:
     registry.lists_referrers = False
-    registry.deletes = deletes
     small_image().place(registry, "1.0")
     repository = registry.repository()
-    push_attachment(repository, IMAGE, "any/kind", b"ours", annotations=OURS)
+    record.begin()
+    push_attachment(repository, IMAGE, "any/kind", b"ours", annotations=OURS, record=record)
+    [digest] = record.manifests_of(IMAGE)
+    registry.lies[f"{method} /v2/widget/manifests/{digest}"] = reply
 
-    remove_marked(repository, IMAGE, OURS)
-
+    with refuses(code):
+        remove_marked(repository, IMAGE, OURS, record)
     assert FallbackIndex(repository, IMAGE).find() == build_manifest(INDEX, manifests=[])
-    registry.lists_referrers = True
-    assert list(fetch_attachments(repository, IMAGE, "any/kind")) == left
+
+    registry.lies.clear()
+    remove_marked(repository, IMAGE, OURS, record)
+    assert ("widget", digest) not in registry.manifests
+
+
+def test_former_signature_lists_are_deleted_while_the_api_is_broken(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
+    record.begin()
+    for annotations in (OURS, OURS | {"signature": "by a new key"}):
+        add_signature(harbor.repository(), IMAGE, SIMPLE_SIGNING, b"payload", annotations, record=record)
+    sign(harbor, THEIRS)
+    harbor.lists_referrers = False
+
+    remove_marked(harbor.repository(), IMAGE, OURS, record)
+
+    assert signers(harbor) == [THEIRS]

@@ -6,9 +6,12 @@ import re
 from collections.abc import Callable, Iterator
 from functools import partial
 from io import BytesIO
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from quorumseal.oci import referrers
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image import inspect_image
 from quorumseal.oci.image_parser import INDEX, MANIFEST
 from quorumseal.oci.registry import Repository
@@ -34,11 +37,17 @@ def _save_layers(repository: Repository, _: bytes) -> None:
         check_honest(digest_of(copy.getvalue()) == layer.digest, layer)
 
 
+def _withdraw(repository: Repository, _: bytes) -> None:
+    with TemporaryDirectory() as directory:
+        record = AttachmentRecord(Path(directory, "record"), f"oci:{repository}", "widget@1.0")
+        remove_marked(repository, _IMAGE, _MARK, record)
+
+
 _CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (
     _fetch_attachments,
     _save_layers,
     lambda repository, _: referrers.push_attachment(repository, _IMAGE, "kind", b"a"),
-    lambda repository, _: remove_marked(repository, _IMAGE, _MARK),
+    _withdraw,
 )
 
 
@@ -84,6 +93,8 @@ def answers() -> Iterator[bytes]:
     deleted = b"HTTP/1.1 202\r\n\r\n"
     blocked = b'HTTP/1.1 412\r\n\r\n{"errors":[{"code":"PROJECTPOLICYVIOLATION","message":"Not signed."}]}'
     nothing_left = [blocked, missing, empty]
+    recorded_lists = [missing, missing]
+    search_twice = [empty, *recorded_lists, *nothing_left, *recorded_lists]
     pushed = [listed, ok(content | written, MANIFEST), ok("a")]
     for call, responses in (
         (0, [listed, *attached]),
@@ -92,8 +103,8 @@ def answers() -> Iterator[bytes]:
         (2, [ok({}, MANIFEST), there, there, made, empty, *pushed]),
         (0, [ok({"manifests": [entry | content]}, INDEX), ok("a")]),
         (3, [missing, missing, listed, attached[0], missing, blocked, empty, deleted, *nothing_left]),
-        (3, [missing, ok({"manifests": [ours, theirs]}, INDEX), made, missing, missing, *nothing_left]),
-        (3, [ok({"layers": [ours, theirs]}, MANIFEST), there, made, missing, empty, *nothing_left]),
+        (3, [missing, ok({"manifests": [ours, theirs]}, INDEX), made, missing, *nothing_left]),
+        (3, [ok({"layers": [ours, theirs]}, MANIFEST), there, made, missing, *search_twice]),
     ):
         yield bytes([call]) + NEXT.join(responses)
 

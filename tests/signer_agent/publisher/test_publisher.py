@@ -12,6 +12,7 @@ import pytest
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.record.severity import Severity
@@ -394,6 +395,24 @@ def test_a_command_never_receives_signature_files_that_the_coordinator_forged(
     )
     site.release()
     assert site.work() == []
+
+
+@pytest.mark.usefixtures("no_retry_delay")
+def test_only_the_first_attempt_begins_the_record_of_attachments(site: PublisherHarness) -> None:
+    staging = "ci.acme.example/widget"
+    location = "oci:acme.example/widget"
+    target = replace(INDEX, files=(), staging=staging, location=location)
+    site.org.change(notes=replace(site.org.settings, targets=(target,)).to_json())
+    site.configure('f=$QUORUMSEAL_ATTACHMENTS; [ -e "$f.lost" ] || mv "$f" "$f.lost"; exit 1')
+    request = site.org.release(artifacts=(replace(subject("widget"), uri=f"oci://{staging}:1"),))
+    path = site.home.directory / "image-attachments.txt"
+
+    site.work()
+    site.work()
+
+    assert site.outcomes(request).startswith("started failed started failed")
+    assert AttachmentRecord(path.with_suffix(".txt.lost"), location, "widget@1.0").is_complete()
+    assert not path.exists()
 
 
 def test_an_image_waits_for_the_key_share_holders_without_using_up_attempts(site: PublisherHarness) -> None:
