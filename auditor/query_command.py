@@ -10,7 +10,7 @@ from auditor.log_source import LogSource, SourceOptions, add_source_options, ope
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
 from auditor.queries.summary import coverage_json, exit_code_for_gaps
-from auditor.screens import draw_coverage, draw_rows
+from auditor.screens import draw_coverage, draw_gaps, draw_rows
 from quorumseal.audit.catalog import AuditQuery
 from quorumseal.audit.rows import AuditRow, write_csv
 from quorumseal.errors import UserFacingError
@@ -55,6 +55,7 @@ def run(options: Options) -> int:
             screen = Screen(sys.stderr)
             screen.say(Severity.FACT, f"The table lists the {query.plural} {_scope_text(query, audit)}.")
             draw_coverage(screen, audit, at=datetime.now(UTC))
+            draw_gaps(screen, audit)
         else:
             _draw(Screen(sys.stdout), list(rows), query, audit, source)
         return exit_code_for_gaps(audit)
@@ -96,5 +97,6 @@ def _draw(
         screen.say(Severity.FACT, "Publishers report these files, so a missing row proves nothing.")
         screen.say(Severity.FACT, "To see their hashes and release keys, add --csv.")
     draw_coverage(screen, audit, at=datetime.now(UTC))
+    draw_gaps(screen, audit)
     screen.line()
     screen.command("To check for rule violations and exceptions:", source.command("audit check"))

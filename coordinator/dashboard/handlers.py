@@ -14,6 +14,7 @@ from coordinator.dashboard.search import is_searchable, search_releases
 from coordinator.dashboard.settings import DashboardSettings
 from quorumseal.artifacts.digests import find_sha256
 from quorumseal.audit.catalog import EXCEPTION_QUERIES
+from quorumseal.audit.overview import count_approvals, summarize_exceptions, vetoes_in, vetoes_text
 from quorumseal.audit.rows import exceptions_in
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
@@ -25,7 +26,6 @@ from quorumseal.pages.rendering import PageLayout, render
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import is_demo, products_of
-from quorumseal.terminal.formatting import count_text
 
 BAD_QUERY: Final = "usage.arguments"
 TOO_LARGE: Final = "limit.size"
@@ -108,23 +108,32 @@ class PageHandlers:
         scope = DashboardScope(self._snapshot, days, shows_excerpts=self._settings.behind_sign_in)
         results = {name: list(run_query(scope)) for name, (_, run_query) in EXCEPTION_QUERIES.items()}
 
-        notes = {EXCEPTION_QUERIES[name][0].heading: exceptions_in(rows) for name, rows in results.items()}
+        by_query = {name: exceptions_in(rows) for name, rows in results.items()}
+        notes = {EXCEPTION_QUERIES[name][0].heading: rows for name, rows in by_query.items()}
         exceptions = [row for rows in notes.values() for row in rows]
         releases = {str(row.cells["release"]) for row in exceptions if "release" in row.cells}
 
         if scope.is_complete:
-            severities = [row.severity for row in exceptions]
-            worst = min(severities, key=lambda severity: severity.rank, default=Severity.FACT)
-            count = count_text(len(exceptions), "exception") if exceptions else "no exceptions"
-            verdict = (worst, f"The coordinator reports {count}")
+            # The coordinator cannot vouch for itself, so this result never gets a check mark.
+            approvals = count_approvals(scope, verified_until=scope.at)
+            severity = Severity.WARNING if approvals.excluded else Severity.FACT
+            verdict = (severity, f"The coordinator reports that {approvals.text}")
+            details = approvals.describe_excluded()
+            if vetoes := vetoes_in(scope):
+                details.append(f"The period had {vetoes_text(vetoes)}.")
+            overview = list(summarize_exceptions(by_query))
             gaps = []
         else:
             verdict = (Severity.UNKNOWN, "This period has too many releases to show")
+            details = []
+            overview = []
             gaps = ["Only the newest releases were checked. Select a shorter period."]
 
         return self._page(
             "audit",
             verdict=verdict,
+            details=details,
+            overview=overview,
             notes=notes,
             changes=[row for row in results["policies"] if not row.is_exception],
             linked={release: row_of(scope.record(*release.split("@", 1))) for release in releases},

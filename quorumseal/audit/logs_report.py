@@ -48,6 +48,7 @@ def list_new_logs(audit: AuditScope) -> Iterator[AuditRow]:
             severity=severity,
             message=f"{names_text(signers)} started {what}",
             details=(f"The new log {verb} {names_text(omitted)}",) if omitted else (),
+            counts_as=("new log that omits approvals", "new logs that omit approvals") if omitted else None,
             cells={"origin": new.policy.log.origin, "signers": signers, "omitted": omitted},
         )
 

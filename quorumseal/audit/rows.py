@@ -14,6 +14,7 @@ class AuditRow(Frozen, kw_only=True):
     """One result of a query, with a sentence for people and cells for CSV and JSON output.
 
     Quorumseal generates ``message`` and ``details``. ``wrote`` and ``cells`` can contain untrusted text.
+    A row is critical only if it reports a violation or unfinished work.
     """
 
     at: datetime
@@ -23,6 +24,8 @@ class AuditRow(Frozen, kw_only=True):
     wrote: tuple[str, ...] = ()
     """Texts that signers wrote. Each is quoted separately, so that a long text cannot hide the next one."""
     cells: Mapping[str, Cell]
+    counts_as: tuple[str, str] | None = None
+    """The singular and plural for this exception in the overview, if its query's nouns say too little."""
 
     @property
     def is_exception(self) -> bool:

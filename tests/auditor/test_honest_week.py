@@ -111,7 +111,8 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
     assert report["gaps"] == []
     assert len(report["changes"]) == 5
     screen = people.run("alice", "audit check", exit_code=3)
-    assert screen.out.startswith("! acme's log shows 4 exceptions")
+    assert screen.out.startswith("✓ All ")
+    assert "✗" not in screen.out
     for text in (
         "│ Ticket: INC-7",
         "Add pia as",
@@ -130,7 +131,7 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
         page = pages.get("/audit").text
         assert "CHG-1" in pages.get("/releases/widget/1.0").text
     for text in (
-        "The coordinator reports 4 exceptions",
+        "To explain: 1 lost or stolen key, 1 emergency, 1 relaxed policy, 1 waiver",
         "Break-glass requests 1",
         "Waivers 1",
         "Relaxed controls 1",

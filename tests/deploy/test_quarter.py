@@ -357,7 +357,7 @@ def audit_the_quarter(quarter: Quarter) -> None:
     (invitation,) = re.findall(r"olga@acme@\S+", invited.out)
     joined = quarter.run("olga", suggested(invited, "join"), invitation, "yes")
     report = quarter.run("olga", suggested(joined, "audit check"), exit_code=3).text
-    assert "2 exceptions, and no rule violations by the coordinator" in report
+    assert "no rule violations by the coordinator. ! To explain: 1 emergency, 1 revocation" in report
     assert re.search(r"release of widget@1\.2\.1: ratified on [\w ]+; incident report submitted", report)
     assert "bob and carol revoked widget@1.5" in report
     assert "Routine policy changes (not exceptions): 6" in report

@@ -183,7 +183,7 @@ def test_an_old_backup_needs_a_log_export_and_a_yearly_new_log_is_no_exception(t
     for option in ("--renew", "--new-log"):
         team.run("alice", f"policy edit {option} --yes")
         team.sign_proposal("bob")
-    assert "no rule violations or exceptions" in team.run("carol", "audit check").text
+    assert "No exceptions were found" in team.run("carol", "audit check").text
     assert "started a planned new log" in team.run("carol", "audit query logs").text
     team.publish("widget@1.1")
     assert team.verify("1.1").exit == 0

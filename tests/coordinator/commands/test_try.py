@@ -81,7 +81,7 @@ def test_without_a_terminal_or_other_programs_the_demo_releases_a_file_and_can_b
         "widget 1.2.0 was rejected by dan",
         "the demo checks the signature itself. ✓ The signature on SHA256SUMS is valid",
         "widget 1.1.0 expired",
-        "1 exception",
+        "To explain: 1 emergency",
     ):
         assert result in story
     with urlopen(re.findall(r"http://\S+", story)[0] + "releases") as page:  # noqa: S310 - a loopback URL

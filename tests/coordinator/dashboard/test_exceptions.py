@@ -90,7 +90,10 @@ def test_every_period_has_the_same_exceptions_as_in_audit_check(
             }
             page = pages.get(f"/audit?since={period}&until={period}")
             assert exceptions_on(page.html) == expected, period
-            assert f"The coordinator reports {sum(found['counts'].values())} exception" in page.text
+            rows = [row for rows in found["exceptions"].values() for row in rows]
+            counts = "".join(re.findall("To explain: ([^<]*)", page.html))
+            total = sum(int(count) for count in re.findall(r"\d+", counts))
+            assert total == sum(row["severity"] == "warning" for row in rows), period
             seen |= expected.keys()
     assert seen == {query.heading for query, _ in EXCEPTION_QUERIES.values()}
 

@@ -64,13 +64,13 @@ from tests.harness.publishers import with_targets
         ("/releases/widget/2.2", "Security 0 of 1 No one approved"),
         ("/people", "alice engineering administrator, witness "),
         ("/audit", "alice and bob relaxed a control in the policy 9 Feb Change the release rule"),
-        ("/audit", "The coordinator reports 3 exceptions"),
+        ("/audit", "Unratified emergency: widget@2.3"),
         ("/audit", "in February 2024 ← January 2024 All of Q1 2024"),
         ("/audit?since=2024-Q1&until=2024-Q1", "in Q1 2024"),
         ("/audit?since=2024-02-09&until=2024-01-30", "audit check --since 2024-01-30 --until 2024-02-09"),
         ("/releases?since=2024-02-02&until=2024-02-04", "2 Feb 2024 to 4 Feb 2024"),
         ("/releases?since=2024-02-02&until=2024-02-04", "Approved 1 of 1 completed"),
-        ("/audit?until=2024-01", "The coordinator reports no exceptions"),
+        ("/audit?until=2024-01", "No exceptions were found"),
     ],
 )
 def test_each_page_shows_the_expected_text_for_a_month_of_activity(

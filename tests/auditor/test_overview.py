@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the result with which an audit starts, in the terminal, in the report, and on the dashboard."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.record.finding_types import critical, warning
+from quorumseal.statements.notes import Report
+from signer_agent.review.log_findings import VETOED
+from tests.auditor.forced_entries import count_blocked_key
+from tests.auditor.harness import auditable_org, check, explained
+from tests.coordinator.dashboard.harness import showing
+from tests.harness.documents import DAY, revoked_keys, signer
+from tests.harness.findings import SCRIPT
+from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
+from tests.rules.delivery_helpers import INDEX, SIGNERS, notes_with, report
+
+pytestmark = pytest.mark.slow
+VETO_FINDING = critical(VETOED, "carol vetoed this version")
+RED = re.compile(r'class="[^"]*\b(critical|stop)\b')
+
+
+def replace_key_of_dan(org: InMemoryOrg, good_until: str) -> None:
+    others = tuple(listed for listed in org.state.policy.signers if listed.name != "dan")
+    org.change(
+        signers=(*others, signer("dan/2", "security")), revoked_keys=revoked_keys("dan dan/spare", good_until)
+    )
+    org.cosign_checkpoint()
+
+
+def good_month() -> InMemoryOrg:
+    org = auditable_org(signers=SIGNERS, notes=notes_with(INDEX))
+    first = org.release("1.0", by="bob dan")
+    report(org, first, "started delivered")
+    org.submit_request(version="1.1")
+    org.wait(5 * DAY)
+    org.approve(
+        org.submit_request(version="1.2"), notes=org.decision_notes(warning("tests", "A test failed"))
+    )
+    org.submit_request(version="1.3")
+    org.veto(version="1.3")
+    org.approve(org.submit_request(version="1.3"), "alice carol", notes=org.decision_notes(VETO_FINDING))
+    emergency = org.release("1.4", "break-glass")
+    org.declare(Report, "alice", request=emergency.digest, text=org.attach("A certificate expired."))
+    org.release("1.4")
+    org.release("1.0", "revoke")
+    report(org, first, "withdrawn")
+
+    staff = org.state.policy.signers
+    org.change(signers=(*staff, signer("pia", "security")))
+    org.change(signers=staff)
+    org.block("dan", "alice bob")
+    replace_key_of_dan(org, org.state.witness_state.head)
+    org.cosign_checkpoint("pub")
+    return org
+
+
+def bad_month() -> InMemoryOrg:
+    org = good_month()
+    report(org, org.release("2.0"), "started delivered")
+    org.release("2.0", "revoke")
+    org.release("2.1", "break-glass")
+    org.cosign_checkpoint("pub")
+    return org
+
+
+def test_a_correctly_handled_month_counts_each_event_once_and_has_nothing_in_red() -> None:
+    org = good_month()
+    answer = check(org, "--html report.html")
+    page = Path("report.html").read_text(encoding="utf-8")
+    with showing(org) as pages:
+        dashboard = pages.get("/audit").html
+
+    assert answer.exit == 3
+    assert answer.out.startswith("✓ All 4 releases had the required approvals\n")
+    assert "✗" not in answer.out
+    assert not RED.search(page)
+    assert not RED.search(dashboard)
+    assert page.index("All 4 releases") < page.index('id="overview"') < page.index("alone cannot show")
+    assert "The coordinator reports that all 4 releases had the required approvals" in dashboard
+    for text in (answer.text, page, dashboard):
+        assert "To explain: 1 lost or stolen key, 1 emergency, 1 veto, 1 revocation" in text
+        assert "1 veto: widget@1.3 by carol" in text
+
+
+def test_the_first_screen_names_unfinished_work() -> None:
+    org = bad_month()
+    first_screen = "\n".join(check(org, "--html report.html").out.splitlines()[:24])
+    top, _, _ = Path("report.html").read_text(encoding="utf-8").partition('id="overview"')
+    with showing(org) as pages:
+        dashboard = pages.get("/audit").text
+
+    assert RED.search(top)
+    for text in (first_screen, top, dashboard):
+        assert "confirmed for 5 of 6 releases" in text
+        assert "Unratified emergency: widget@2.1" in text
+        assert "Revoked release that may still be served: widget@2.0" in text
+
+
+@pytest.mark.parametrize(
+    ("response", "result"), [("revoke", "confirmed for 0 of 1 release"), ("release", "The only release had")]
+)
+def test_only_a_reapproval_makes_up_for_a_revoked_key(response: str, result: str) -> None:
+    org = auditable_org()
+    before_theft = org.state.witness_state.head
+    org.release(by="bob dan")
+    replace_key_of_dan(org, before_theft)
+    org.release(action=response)
+
+    assert result in check(org).out.splitlines()[0]
+
+
+def test_an_earlier_approval_does_not_confirm_a_release_whose_revocation_a_thief_lifted() -> None:
+    org = auditable_org()
+    org.release()
+    revocation = org.ceremony_state_of(org.release(action="revoke")).chain[-1].entry
+    before_theft = org.state.witness_state.head
+    org.release(by="bob dan", lifts=frozenset({revocation.digest}))
+    replace_key_of_dan(org, before_theft)
+
+    assert "confirmed for 0 of 1 release" in check(org).text
+
+
+def test_a_ratification_with_a_blocked_key_does_not_confirm_an_emergency() -> None:
+    org = auditable_org()
+    org.release(action="break-glass")
+    org.release(by="bob dan")
+    org.block("dan", "alice bob")
+
+    assert "Not confirmed: widget@1.0 (signed with a key that is now blocked)" in check(org).text
+
+
+def test_an_unwitnessed_release_is_not_confirmed_and_the_audit_says_what_completes_it() -> None:
+    org = auditable_org()
+    org.release()
+    org.approve(org.submit_request(version="2.0"))
+
+    text = check(org, "--until 2024-01").text
+
+    assert "1 of 2 releases Not confirmed: widget@2.0 (not witnessed)" in text
+    assert "after the period ends: quorumseal list" in text
+    assert check(org, "--since 2024-03").out[0] != "✓"
+
+
+def test_a_recovery_cannot_improve_the_result_by_dropping_a_release() -> None:
+    org = auditable_org()
+    org.release()
+    org.change()
+    log = witnessed_log(origin="acme/2", by="log/2")
+    org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
+    org.log_key = "log/2"
+    org.release("2.0")
+
+    text = check(org).text
+
+    assert "1 of 2 releases Not confirmed: widget@1.0 (not inherited by a new log)" in text
+    assert "discarded part of an earlier log are not counted" in text
+
+
+def test_a_period_without_releases_gets_no_check_mark() -> None:
+    org = auditable_org()
+    org.cosign_checkpoint()
+
+    assert check(org).out.startswith("· No release was approved\n")
+
+
+def test_a_violation_replaces_the_result() -> None:
+    org = auditable_org()
+    count_blocked_key(org)
+
+    assert "required approvals" not in check(org).text
+
+
+@pytest.mark.parametrize(("approvers", "has_script"), [("alice dan", False), ("alice carol", True)])
+def test_an_overruled_veto_or_another_critical_finding_is_still_listed(
+    approvers: str, has_script: bool
+) -> None:
+    org = auditable_org()
+    org.submit_request()
+    org.veto()
+    findings = [VETO_FINDING, SCRIPT] if has_script else [VETO_FINDING]
+    org.approve(org.submit_request(), approvers, notes=org.decision_notes(*findings))
+
+    assert set(explained(org)) == {"retries", "warnings"}
