@@ -5,18 +5,23 @@ The dispatcher works on topics: the policy, everyone's duties, and each release.
 topic's current notifications and sends the notifications that it has not sent before. The dispatcher's
 position in the log and its record of sent notifications are stored in the database, so a restarted or standby
 coordinator can continue from there.
+
+One event can affect several topics. For email, a pass reads all due topics before it sends anything,
+and each person gets one email with everything that is due to them.
 """
 
 import threading
 import time
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from hashlib import sha256
+from itertools import chain
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from coordinator.notifications.combining import MAX_COMBINED_MESSAGES, combine, rank
 from coordinator.notifications.duty_events import (
     Duty,
     assign_duties,
@@ -84,6 +89,8 @@ _RELEASES_PER_PASS: Final = 10
 _INITIAL_COMMITS: Final = 100
 """The number of recent commit entries in which a new channel looks for active holds and break-glass."""
 _MARK_BYTES: Final = 8
+_MAX_EXTRA_READS: Final = 4
+"""Limits the wait for a quiet log, so that a member who keeps writing cannot hold back an alert."""
 
 
 class ChannelCursor(Document):
@@ -99,6 +106,26 @@ class ChannelCursor(Document):
     """The releases that are not yet in ``watched``."""
 
 
+class _Topic:
+    """A topic's progress during one pass."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.unsent: list[_Unsent] = []
+        self.next_check: datetime | None = None
+        self.read_error: Exception | None = None
+        self.send_error: Exception | None = None
+
+
+class _Unsent(NamedTuple):
+    """A message that is due, and the marks to store under ``marks_name`` once it has been sent."""
+
+    topic: _Topic
+    message: Message
+    marks_name: str
+    marks: set[bytes]
+
+
 class ChannelDispatcher:
     """Sends notifications through one channel. Each dispatcher has a thread, so outages are isolated."""
 
@@ -106,6 +133,7 @@ class ChannelDispatcher:
         self._context = context
         self._settings = settings
         self._name = name
+        self._combines = settings.channels[name].combines_messages
         self._next_check: dict[str, datetime] = {}
         self._retry_delays: dict[str, timedelta] = {}
 
@@ -143,7 +171,7 @@ class ChannelDispatcher:
         """Read new log entries and send the notifications that are due. Return whether any work remains."""
         stored_value = self._load("route")
         cursor = None if stored_value is None else read_file(stored_value, ChannelCursor)
-        entries = self._context.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
+        entries = self._read_entries(cursor.position if cursor else 0, wait_seconds)
 
         has_scans = cursor is not None and bool(cursor.scans)
         if entries or (has_scans and self._context.is_serving):
@@ -162,6 +190,17 @@ class ChannelDispatcher:
             self._save("route", new_value)
         return bool(postponed) or self._is_due(_DUTIES)
 
+    def _read_entries(self, start: int, wait_seconds: float) -> list[StoredEntry]:
+        """Read until the log is quiet, because one command can write several entries."""
+        entries = list(self._context.entries(start, wait_seconds=wait_seconds))
+        if entries and self._combines:
+            for _ in range(_MAX_EXTRA_READS):
+                more = self._context.entries(start + len(entries), wait_seconds=wait_seconds)
+                if not more:
+                    break
+                entries += more
+        return entries
+
     def _process_due_topics(self, cursor: ChannelCursor) -> tuple[set[str], list[str]]:
         """Make one pass. Return the topics that are finished, and those for which there was no time."""
         # Each pass has a time limit, so that a backlog cannot delay a new urgent notification.
@@ -171,12 +210,24 @@ class ChannelDispatcher:
         # Topics that failed earlier go last, so that they cannot starve the other topics.
         due.sort(key=lambda topic: topic in self._retry_delays)
 
-        finished = set()
+        topics = []
         while due and time.monotonic() < ends_at:
-            topic = due.pop(0)
-            is_finished = self._process(topic, cursor.since)
+            topic = self._read_topic(due.pop(0), cursor.since)
+            topics.append(topic)
+            if not self._combines:
+                self._send([unsent] for unsent in topic.unsent)
+
+        if self._combines and any(topic.unsent for topic in topics):
+            # Whatever caused these messages may also have given their recipients a duty.
+            if all(topic.name != _DUTIES for topic in topics):
+                topics.append(self._read_topic(_DUTIES, cursor.since))
+            self._send(_group_by_recipient(topics))
+
+        finished = set()
+        for topic in topics:
+            is_finished = self._reschedule(topic)
             if is_finished:
-                finished.add(topic)
+                finished.add(topic.name)
         return finished, due
 
     def _create_cursor(self) -> ChannelCursor:
@@ -205,9 +256,10 @@ class ChannelDispatcher:
         if entries:
             self._next_check.pop(_POLICY, None)
         if any(stored.entry.type is EntryType.POLICY for stored in entries):
-            # Whatever was collected under the old policy may no longer be possible.
+            # Whatever was collected under the old policy may no longer be possible, and any release
+            # may have a new status.
             self._unread_releases.clear()
-            self._next_check.pop(_DUTIES, None)
+            self._next_check.clear()
 
         cursor = replace(cursor, position=new_position, scans=scans)
         return self._watching(cursor, ceremonies, affected)
@@ -240,42 +292,62 @@ class ChannelDispatcher:
     def _is_due(self, topic: str) -> bool:
         return topic not in self._next_check or self._next_check[topic] <= self._context.now()
 
-    def _process(self, topic: str, since: datetime) -> bool:
-        """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
-        with reporting(self._context, SERVICE, f"{topic} by {self._name}"):
-            next_check = self._notify(topic, since)
-            self._retry_delays.pop(topic, None)
-            if next_check is None:
-                self._next_check.pop(topic, None)
+    def _reschedule(self, topic: _Topic) -> bool:
+        """Report a topic's errors, and schedule its next check. Return whether the topic is finished."""
+        name = topic.name
+        with reporting(self._context, SERVICE, f"{name} by {self._name}"):
+            self._check_succeeded(topic)
+            self._retry_delays.pop(name, None)
+            if topic.next_check is None:
+                self._next_check.pop(name, None)
                 return True
-            self._next_check[topic] = next_check
+            self._next_check[name] = topic.next_check
             return False
 
         # This point is reached only if ``reporting`` has caught an error.
-        last_delay = self._retry_delays.get(topic, timedelta(seconds=1))
+        last_delay = self._retry_delays.get(name, timedelta(seconds=1))
         delay = min(2 * last_delay, MAX_RETRY_DELAY)
-        self._next_check[topic] = self._context.now() + delay
-        self._retry_delays[topic] = delay
+        self._next_check[name] = self._context.now() + delay
+        self._retry_delays[name] = delay
         return False
 
-    def _notify(self, topic: str, since: datetime) -> datetime | None:
-        if topic == _POLICY:
-            return self._notify_about_policy(since)
-        if topic == _DUTIES:
-            return self._notify_about_duties()
-        return self._notify_about_release(topic, since)
+    def _check_succeeded(self, topic: _Topic) -> None:
+        if topic.read_error:
+            raise topic.read_error
 
-    def _notify_about_policy(self, since: datetime) -> datetime:
+        if topic.name == _DUTIES and not self._unread_releases:
+            # The next collection retries a failure, so that a wrong address does not delay others' duties.
+            with reporting(self._context, SERVICE, f"new duties by {self._name}"):
+                if topic.send_error:
+                    raise topic.send_error
+        elif topic.send_error:
+            raise topic.send_error
+
+    def _read_topic(self, name: str, since: datetime) -> _Topic:
+        """Collect a topic's unsent messages. An error is reported later, and does not stop other topics."""
+        topic = _Topic(name)
+        try:
+            if name == _POLICY:
+                topic.next_check = self._collect_policy(topic, since)
+            elif name == _DUTIES:
+                topic.next_check = self._collect_duties(topic)
+            else:
+                topic.next_check = self._collect_release(topic, since)
+        except Exception as error:
+            topic.read_error = error
+        return topic
+
+    def _collect_policy(self, topic: _Topic, since: datetime) -> datetime:
         now = self._context.now()
         proposals = self._context.proposals()
         with self._context.log() as (state, history):
             notifications = list(draw_policy_events(state, history, proposals, at=now))
 
-        self._send(None, notifications, state, since, now)
-        return now + RECHECK_INTERVAL
+        self._add_due(topic, notifications, state, since, now)
+        return _next_recheck(now)
 
-    def _notify_about_duties(self) -> datetime:
-        """Read some unfinished releases, and announce the new duties once all of them have been read."""
+    def _collect_duties(self, topic: _Topic) -> datetime:
+        """Read some unfinished releases, and collect the new duties once all of them have been read."""
         now = self._context.now()
         settings = self._read_settings()
         with self._context.log() as (state, history):
@@ -293,12 +365,10 @@ class ChannelDispatcher:
         if self._unread_releases:
             return now
 
-        # The next collection retries a failure, so that one wrong address does not delay the others' duties.
-        with reporting(self._context, SERVICE, f"new duties by {self._name}"):
-            self._send_duties(self._collected_duties, state, now)
-        return now + RECHECK_INTERVAL
+        self._add_new_duties(topic, self._collected_duties, state, now)
+        return _next_recheck(now)
 
-    def _send_duties(self, duties: Sequence[Duty], state: LogState, now: datetime) -> None:
+    def _add_new_duties(self, topic: _Topic, duties: Sequence[Duty], state: LogState, now: datetime) -> None:
         found_at = {duty.identity: self._duties_found_at.get(duty.identity, now) for duty in duties}
         self._duties_found_at = found_at
 
@@ -315,18 +385,14 @@ class ChannelDispatcher:
                 by_recipient[duty.recipient].append(duty)
 
         channel = self.read_channel()
-        messages: list[Message] = []
         for new_duties in by_recipient.values():
             last_found_at = max(found_at[duty.identity] for duty in new_duties)
             notification = summarize_duties(new_duties, since=last_found_at)
             releases = {duty.release for duty in new_duties}
             release = releases.pop() if len(releases) == 1 else None
-            messages += self._address(channel, notification, release, state, set())
-
-        for message in self._deliver(channel, messages):
-            announced = by_recipient[message.to[0]]
-            sent.update(_mark(duty.identity) for duty in announced)
-            self._save_marks(_DUTIES, sent)
+            marks = {_mark(duty.identity) for duty in new_duties}
+            for message in self._address(channel, notification, release, state, set()):
+                topic.unsent.append(_Unsent(topic, message, _DUTIES, marks))
 
     def _read_release(
         self, release: str, state: LogState, history: LogHistory, now: datetime
@@ -338,8 +404,9 @@ class ChannelDispatcher:
         record = make_record(ceremonies, state, history, attachments, at=now, facts=facts)
         return record, ceremonies
 
-    def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
-        """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
+    def _collect_release(self, topic: _Topic, since: datetime) -> datetime | None:
+        """Collect a release's messages. Return when to check it again, or None if that is unnecessary."""
+        release = topic.name
         now = self._context.now()
         with self._context.log() as (state, history):
             record, ceremonies = self._read_release(release, state, history, now)
@@ -357,54 +424,78 @@ class ChannelDispatcher:
             if notification.kind == "decide" and notification.about in uploading:
                 notifications[index] = replace(notification, at=now + _UPLOAD_POLL_INTERVAL)
 
-        self._send(release, notifications, state, since, now)
+        self._add_due(topic, notifications, state, since, now)
 
         next_checks = [notification.at for notification in notifications if notification.at > now]
         if events.changes_by_itself:
-            next_checks.append(now + RECHECK_INTERVAL)
+            next_checks.append(_next_recheck(now))
         return min(next_checks, default=None)
 
-    def _send(
+    def _add_due(
         self,
-        release: str | None,
+        topic: _Topic,
         notifications: Sequence[Notification],
         state: LogState,
         since: datetime,
         now: datetime,
     ) -> None:
-        """Send the notifications that are due and have not been sent."""
-        topic = release or state.policy.digest
-        sent = self._load_marks(topic)
+        """Add the notifications that are due and have not been sent to a topic's unsent messages."""
+        release = None if topic.name == _POLICY else topic.name
+        marks_name = release or state.policy.digest
+        sent = self._load_marks(marks_name)
         channel = self.read_channel()
 
         oldest = max(since, now - MAX_NOTIFICATION_AGE)
         fresh = (notification for notification in notifications if oldest <= notification.at <= now)
         messages = (message for due in fresh for message in self._address(channel, due, release, state, sent))
 
-        for message in self._deliver(channel, messages):
-            for name in message.to:
-                sent.update(_marks(message.notification, name))
-            self._save_marks(topic, sent)
-
-    def _deliver(self, channel: Channel, messages: Iterable[Message]) -> Iterator[Message]:
-        """Send and yield each message. If only some recipients fail, try the others before raising."""
-        failure = None
         for message in messages:
-            if not self._context.is_serving:
-                raise SendError("this coordinator is now a standby")
+            notification = message.notification
+            if notification.kind == APPROVED and not self._context.has_published(notification.about):  # D2
+                reason = "the notification is delayed until the bundle is in all its locations"
+                topic.send_error = SendError(reason)
+                continue
 
+            marks = {mark for name in message.to for mark in _marks(notification, name)}
+            sent.update(marks)
+            topic.unsent.append(_Unsent(topic, message, marks_name, marks))
+
+    def _send(self, groups: Iterable[Sequence[_Unsent]]) -> None:
+        """Send each group as one message. If only some recipients fail, the others are still tried."""
+        remaining = deque(groups)
+        if not remaining:
+            return
+
+        channel = self.read_channel()
+        while remaining:
+            group = remaining.popleft()
             try:
-                self._check_published(message.notification)
-                self._send_and_record(channel, message)
+                self._send_group(channel, group)
             except SendError as error:
+                failed = list(group)
                 if error.is_down:
-                    raise
-                failure = error
-            else:
-                yield message
+                    failed += chain.from_iterable(remaining)
+                    remaining.clear()
+                elif len(group) > 1 and not isinstance(error, AddressError):
+                    # A member could word a reason so that a spam filter refuses the alert next to it.
+                    remaining.extend([unsent] for unsent in group)
+                    continue
 
-        if failure is not None:
-            raise failure
+                for unsent in failed:
+                    unsent.topic.send_error = error
+            except Exception as error:
+                # Marks probably cannot be stored, so every further message would be repeated later.
+                for unsent in chain(group, *remaining):
+                    unsent.topic.send_error = error
+                return
+
+    def _send_group(self, channel: Channel, group: Sequence[_Unsent]) -> None:
+        if not self._context.is_serving:
+            raise SendError("this coordinator is now a standby", is_down=True)
+
+        self._send_and_record(channel, combine([unsent.message for unsent in group]))
+        for unsent in group:
+            self._save_marks(unsent.marks_name, self._load_marks(unsent.marks_name) | unsent.marks)
 
     def _send_and_record(self, channel: Channel, message: Message) -> None:
         """Send a message, and remember the result for ``report_status``."""
@@ -423,11 +514,6 @@ class ChannelDispatcher:
         self.is_down = False
         for name in message.to:
             self._refused.pop(name, None)
-
-    def _check_published(self, notification: Notification) -> None:
-        """Delay an "approved" notification until the bundle is actually in all its locations (D2)."""
-        if notification.kind == APPROVED and not self._context.has_published(notification.about):
-            raise SendError("the notification is delayed until the bundle is in all its locations")
 
     def _address(
         self,
@@ -479,6 +565,28 @@ class ChannelDispatcher:
 
     def _save(self, name: str, data: bytes) -> None:
         self._context.put_value(SERVICE, f"{self._name} {name}", data)
+
+
+def _next_recheck(now: datetime) -> datetime:
+    """Return a time that all topics share, so that they notice the same deadline in the same pass."""
+    elapsed = (now - datetime.fromtimestamp(0, UTC)) % RECHECK_INTERVAL
+    return now - elapsed + RECHECK_INTERVAL
+
+
+def _group_by_recipient(topics: Sequence[_Topic]) -> list[list[_Unsent]]:
+    """Return the contents of each email. Both the emails and their contents are in order of urgency."""
+    all_unsent = [unsent for topic in topics for unsent in topic.unsent]
+    all_unsent.sort(key=lambda unsent: rank(unsent.message))
+
+    groups = []
+    newest_group: dict[tuple[str, ...], list[_Unsent]] = {}
+    for unsent in all_unsent:
+        to = unsent.message.to
+        if to not in newest_group or len(newest_group[to]) == MAX_COMBINED_MESSAGES:
+            newest_group[to] = []
+            groups.append(newest_group[to])
+        newest_group[to].append(unsent)
+    return groups
 
 
 def _find_vetoed(history: LogHistory, start: int, end: int) -> Iterator[CeremonyState]:

@@ -5,10 +5,12 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from coordinator.notifications.policy_summary import name_signers, summarize_changes
 from quorumseal.channels.notification import Notification, everybody, members
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
 from quorumseal.messages.formatting import unconfirmed_texts
+from quorumseal.messages.pending_blocks import list_pending_blocks
 from quorumseal.messages.status_size import find_size_warning
 from quorumseal.policy.threshold_keys import find_keys_to_accept
 from quorumseal.replay import index_keys
@@ -36,6 +38,7 @@ def draw_policy_events(
     state: LogState, history: LogHistory, proposals: Sequence[Proposal], *, at: datetime
 ) -> Iterator[Notification]:
     """Yield the notifications about the policy that currently apply, including those already sent."""
+    yield from _draw_pending_blocks(state, at)
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
 
@@ -70,6 +73,20 @@ def draw_policy_events(
         )
 
 
+def _draw_pending_blocks(state: LogState, at: datetime) -> Iterator[Notification]:
+    for block in list_pending_blocks(state, at=at):
+        vote = block.vote
+        yield Notification(
+            kind="key-block-pending",
+            about=" ".join([vote.signer, str(vote.at), *sorted(vote.keys)]),
+            at=at,
+            to=block.signers,
+            subject=f"Urgent: blocking the keys of {vote.owner} needs another signature",
+            paragraphs=(block.text, block.label),
+            command=f"quorumseal {block.arguments}",
+        )
+
+
 def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
     if not state.blocked:
         return
@@ -94,22 +111,28 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
     if not earlier:
         return
 
-    old = LoggedPolicy.of(earlier[0]).policy
+    previous = LoggedPolicy.of(earlier[0])
+    old = previous.policy
     yield Notification(
         kind="policy",
         about=state.policy.digest,
         at=newest.entry.at,
         to=everybody(state),
         subject=f"{state.root.organization} has a new policy",
-        paragraphs=(_describe_adoption(old, state.policy),),
+        paragraphs=(_describe_adoption(previous, state),),
         command="quorumseal policy show",
     )
     yield from _invite_holders(old, state, newest.entry.at)
     yield from _draw_orphaned_stops(old, state, history, newest.entry.at)
 
 
-def _describe_adoption(old: Policy, new: Policy) -> str:
-    text = f"The administrators signed a new policy, which expires on {day_text(new.expires)}."
+def _describe_adoption(previous: LoggedPolicy, state: LogState) -> str:
+    old = previous.policy
+    new = state.policy
+    signers = name_signers(state.signed.policy.signatures, state.root)
+    intro = f"{names_text(signers)} signed a new policy, which expires on {day_text(new.expires)}."
+
+    text = " ".join([intro, *summarize_changes(previous.root, old, state.root, new)])
     if old.log.origin != new.log.origin:
         text += "\nThe policy starts a new log. Releases that it retires are no longer valid."
     elif old.revoked_keys != new.revoked_keys:
@@ -178,13 +201,24 @@ def _invite_holders(old: Policy, state: LogState, at: datetime) -> Iterator[Noti
 
 def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) -> Notification:
     awaited = awaited_signers(proposal, state)
+
+    # The names come from the current root, because the author of a proposal chooses those in a new root.
+    signers = name_signers((*proposal.root_signatures, *proposal.policy_signatures), state.root)
+    intro = "No current administrator has signed this proposed policy yet."
+    if signers:
+        intro = f"{names_text(signers)} proposed a new policy."
+    changes = summarize_changes(state.root, state.policy, proposal.root or state.root, proposal.policy)
+
     return Notification(
         kind="proposal",
         about=proposal.policy.digest,
         at=at,
         to=frozenset(awaited),
         subject=f"Review a proposed policy for {state.root.organization}",
-        paragraphs=(f"A proposed policy is waiting for {names_text(awaited, 'or')} to review and sign it.",),
+        paragraphs=(
+            " ".join([intro, *changes]),
+            f"It is waiting for {names_text(awaited, 'or')} to review and sign it.",
+        ),
         command="quorumseal policy sign",
     )
 

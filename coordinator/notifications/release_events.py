@@ -156,7 +156,16 @@ class ReleaseEvents:
 
         for request in self._record.requests:
             events = RequestEvents(self._record, request, self._ceremonies, self._state)
-            yield from events.draw(is_abandoned=request.digest in abandoned)
+            for notification in events.draw(is_abandoned=request.digest in abandoned):
+                if request.ratifies and self._record.verdict.state is ReleaseState.NEEDS_WITNESS:
+                    # The call to ratify an emergency accompanies the news of its approval.
+                    yield replace(notification, at=max(notification.at, self._witness_overdue_at))
+                else:
+                    yield notification
+
+    @property
+    def _witness_overdue_at(self) -> datetime:
+        return self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS
 
     def _status_notice(
         self, kind: str, subject: str, *more: str, at: datetime, line: str = ""
@@ -241,7 +250,7 @@ class ReleaseEvents:
                 "witness",
                 f"{waits} for a witness: {self._name}",
                 f"{names_text(step.signers, 'or')} must run their agent so that it can cosign the log.",
-                at=self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS,
+                at=self._witness_overdue_at,
             )
             yield replace(notice, to=notice.to.union(step.signers), command=command_text(step, self._record))
 

@@ -50,6 +50,10 @@ class EmailChannel(Frozen):
     def is_personal(self) -> bool:
         return True
 
+    @property
+    def combines_messages(self) -> bool:
+        return True
+
     def reaches(self, name: str) -> bool:
         return name in self.mailboxes
 

@@ -70,6 +70,10 @@ class Channel(Protocol):
     def is_personal(self) -> bool:
         """Whether each message can be read only by its recipient."""
 
+    @property
+    def combines_messages(self) -> bool:
+        """Whether the messages that are due to one person at the same time are sent as one."""
+
     def reaches(self, name: str) -> bool:
         """Return whether this channel can send messages to the named person."""
 

@@ -38,6 +38,10 @@ class _Hook(Frozen):
     def is_personal(self) -> bool:
         return self.only is not None and len(self.only) == 1
 
+    @property
+    def combines_messages(self) -> bool:
+        return False
+
     def reaches(self, name: str) -> bool:
         return self.only is None or name in self.only
 

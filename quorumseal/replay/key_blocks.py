@@ -105,7 +105,7 @@ def add_block(
     # Without a second vote, a key can block only itself, and the agent keys once no signing key is left.
     if block.signer == owner:
         blocked |= block.keys & {key.id}
-        if not _has_signing_key(owner, policy, blocked):
+        if not has_signing_key(owner, policy, blocked):
             blocked |= block.keys & _agent_keys(owner, policy)
     return votes, frozenset(blocked)
 
@@ -122,7 +122,8 @@ def _keys_with_enough_votes(block: KeyBlock, votes: Sequence[BlockVote], policy:
     return key_ids
 
 
-def _has_signing_key(owner: str, policy: Policy, blocked: Set[str]) -> bool:
+def has_signing_key(owner: str, policy: Policy, blocked: Set[str]) -> bool:
+    """Return whether a signer has an unblocked signing key that is not a passkey."""
     keys = (key for signer in policy.signers if signer.name == owner for key in signer.keys)
     return any(key.id not in blocked and not key.is_passkey for key in keys)
 

@@ -37,6 +37,7 @@ class FakeChannel:
         self.unknown = {"ci"}
         self.is_down = False
         self.is_personal = True
+        self.combines_messages = False
 
     def reaches(self, name: str) -> bool:
         return name not in self.unknown
@@ -54,10 +55,11 @@ class FakeChannel:
 class Notifier:
     """Runs the real dispatcher on an organization's log, and collects the messages in a fake channel."""
 
-    def __init__(self, org: InMemoryOrg, *, is_on: bool = True) -> None:
+    def __init__(self, org: InMemoryOrg, *, is_on: bool = True, is_email: bool = False) -> None:
         self.org = org
         self.host = FakeContext(org)
         self.inbox = FakeChannel()
+        self.inbox.combines_messages = is_email
         self.restart()
         if is_on:
             self.dispatch()

@@ -208,16 +208,15 @@ def test_a_channel_that_hangs_does_not_delay_other_channels(tmp_path: Path, data
             grpc_org.submit_request()
             (service,) = start_services({"notifications": SERVICES["notifications"]}, host, stop)
             eventually(lambda: hanging.got and mail.mails)
-            grpc_org.link("bob").put_proposal(grpc_org.propose("bob"))
             grpc_org.submit_request("2.0")
-            eventually(lambda: len(mail.mails) == 3)
+            eventually(lambda: len(mail.mails) == 2)
+            grpc_org.link("bob").put_proposal(grpc_org.propose("bob"))
+            grpc_org.submit_request("3.0")
+            eventually(lambda: any("bob proposed" in message.get_content() for message in mail.mails))
             stop.set()
         join_thread(service)
-    assert {message["Subject"] for message in mail.mails} == {
-        "Please review widget 1.0",
-        "Please review widget 2.0",
-        "Review a proposed policy for acme",
-    }
+    subjects = [message["Subject"] for message in mail.mails]
+    assert subjects[:2] == ["Please review widget 1.0", "Please review widget 2.0"]
 
 
 @pytest.mark.slow

@@ -12,13 +12,13 @@ LATE_VETO = {
 }
 
 
-def test_the_requester_learns_who_vetoed_and_where_to_read_the_reason() -> None:
+def test_everyone_learns_who_vetoed_and_where_to_read_the_reason() -> None:
     org = org_with_findings()
     notifier = Notifier(org)
     org.submit_request()
     org.veto(why="LURE")
 
-    assert notifier.dispatch() == {"widget 1.0 was rejected by carol": "rita"}
+    assert notifier.dispatch() == {"widget 1.0 was rejected by carol": EVERYBODY}
 
     message = notifier.message("rita")
     assert VETO_REASON_HINT in message.notification.paragraphs[0]
@@ -92,5 +92,5 @@ def test_nobody_is_advised_to_resume_a_request_that_was_vetoed_after_a_policy_ch
     org.change()
     org.veto()
 
-    assert notifier.dispatch(HOUR)["widget 1.0 was rejected by carol"] == "rita"
+    assert notifier.dispatch(HOUR)["widget 1.0 was rejected by carol"] == EVERYBODY
     assert "quorumseal request" not in repr(notifier.inbox.messages)

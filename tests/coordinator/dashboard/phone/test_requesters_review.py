@@ -68,6 +68,7 @@ def test_no_phone_is_asked_to_approve_after_only_the_requesters_review(
         assert "postinstall: node setup.js" in team.run("bob", "review widget@1.0", exit_code=None).text
         team.run("bob", "reject widget@1.0 --reason No. --yes")
         mail_to("alice", receiver, "rejected")
-        assert not [
-            mail["Subject"] for mail in receiver.mails if "pia" in mail["To"] and "widget" in mail["Subject"]
-        ]
+        to_pia = [mail for mail in receiver.mails if "pia" in mail["To"] and "widget" in mail["Subject"]]
+        for mail in to_pia:
+            assert "rejected" in mail["Subject"]
+            assert "/#" not in mail.get_content()

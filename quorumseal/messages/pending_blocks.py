@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes the key blocks that still need a signature, for ``quorumseal list`` and for notifications."""
+
+from collections.abc import Iterator, Set
+from datetime import datetime
+
+from quorumseal.frozen import Frozen
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.policy_config import offline_keys_of
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.replay.key_blocks import BlockVote, active_votes, has_signing_key
+from quorumseal.replay.log_state import LogState
+
+
+class PendingBlock(Frozen):
+    """A vote to block keys that are still usable."""
+
+    vote: BlockVote
+    signers: frozenset[str]
+    """The people who can add their signature."""
+    arguments: str
+    """The arguments of the ``quorumseal`` command that signs the block."""
+
+    @property
+    def text(self) -> str:
+        vote = self.vote
+        return f"{vote.signer} asked to block keys of {vote.owner}. They still work until two people sign."
+
+    @property
+    def label(self) -> str:
+        # A thief can also start a block, in order to lock out someone who could veto.
+        return f"Check with {self.vote.signer}, and then sign the block:"
+
+
+def list_pending_blocks(state: LogState, *, at: datetime) -> Iterator[PendingBlock]:
+    """Yield the blocks that someone has signed, but that have not taken full effect."""
+    policy = state.policy
+    for vote in active_votes(state.votes, state.blocked, at=at):
+        arguments = _find_arguments(vote.owner, vote.keys - state.blocked, state)
+        if arguments is None:
+            continue
+
+        others = policy.persons - {vote.signer}
+        signers = frozenset(name for name in others if has_signing_key(name, policy, state.blocked))
+        yield PendingBlock(vote=vote, signers=signers, arguments=arguments)
+
+
+def _find_arguments(owner: str, key_ids: Set[str], state: LogState) -> str | None:
+    """Return the arguments that block only these keys, or None if there is nothing to block."""
+    everyday = keyring_of(state.policy).keys_of(owner)
+    offline = offline_keys_of(state.root, state.policy).get(owner, ())
+    selected = [key for key in (*everyday, *offline) if key.id in key_ids]
+    if not selected:
+        return None
+
+    if selected == [key for key in everyday if key.id not in state.blocked]:
+        return f"key block {owner}"
+    options = " ".join(f"--key {fingerprint(key)}" for key in selected)
+    return f"key block {owner} {options}"
