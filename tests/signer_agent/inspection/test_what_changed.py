@@ -69,6 +69,11 @@ def test_hidden_and_installed_files_are_named_first_and_without_a_warning(tmp_pa
     ]
 
 
+def test_a_first_release_names_only_its_hidden_files(tmp_path: Path) -> None:
+    lines = screen_of(sample(local(tmp_path, "w.whl", wheel("widget/.env"))))
+    assert lines[lines.index("  · Added 1 hidden file") + 1] == "    │ widget/.env"
+
+
 def test_a_long_path_does_not_hide_the_name_of_an_added_file(tmp_path: Path) -> None:
     inputs = update(tmp_path, {"w.whl": wheel()}, {"w.whl": wheel(f"widget/{'deep/' * 60}.env")})
     assert screen_of(inputs)[2].endswith("/.env")
