@@ -9,6 +9,7 @@ The record is a text file that only grows. Each line is on disk before the push 
 * ``LOCATION PRODUCT@VERSION`` precedes a release's first delivery. If the file is lost, the new file lacks
   this line, so it cannot pass for a complete record of that release.
 * ``IMAGE MANIFEST`` gives the digests of an image and of one of its attachments or signature lists.
+* ``LOCATION lists referrers`` says that a delivery found the API, so its later absence is an outage.
 """
 
 import os
@@ -25,6 +26,7 @@ class AttachmentRecord:
     def __init__(self, path: Path, location: str, release: str) -> None:
         self._path = path
         self._first_line = f"{location} {release}"
+        self._api_line = f"{location} lists referrers"
 
     def begin(self) -> None:
         """Record that nothing has been attached for the release yet."""
@@ -33,6 +35,15 @@ class AttachmentRecord:
     def is_complete(self) -> bool:
         """Return whether the record goes back to the release's first delivery."""
         return self._first_line in self._read().splitlines()
+
+    def expect_referrers_api(self) -> None:
+        """Record that the location has the referrers API."""
+        if not self.expects_referrers_api():
+            self._append(self._api_line)
+
+    def expects_referrers_api(self) -> bool:
+        """Return whether any delivery to the location has found the referrers API."""
+        return self._api_line in self._read().splitlines()
 
     def add(self, image: str, manifest: str) -> None:
         """Record the digest of a manifest that may hold an image's proofs."""

@@ -6,8 +6,9 @@ rule: remove everything that has the marker, then search again, and fail unless 
 that cannot be completed is a failure too.
 
 The search covers both tagged lists, referrers of every type, and every manifest in the publisher's own
-record. It is complete only if the referrers API returns a list, or the record is complete. Harbor lists each
-manifest that ever had the ``.sig`` tag as a referrer, and counts it as a signature until it is deleted.
+record. It is complete if the referrers API returns a list. A complete record can take the place of that list
+only in a registry that never had the API, because Harbor lists each manifest that ever had the ``.sig`` tag
+as a referrer, whoever wrote it, and counts it as a signature until it is deleted.
 
 Harbor deletes an index's entries and a manifest's referrers along with it, and someone with push access can
 put other releases' content among them. A withdrawal therefore deletes only manifests that have neither.
@@ -39,14 +40,14 @@ def remove_marked(repository: Repository, image: str, marker: Marker, record: At
     # 1. Attempt every removal, so that one refusal does not leave the other proofs in place.
     failures = list[UserFacingError]()
     with _collecting(failures):
-        _remove_entries(signatures, marker)
+        _remove_entries(signatures, marker, record)
     with _collecting(failures):
-        _remove_entries(fallback, marker)
+        _remove_entries(fallback, marker, record)
     marked, _ = _search(repository, image, marker, record)
     for entry in marked:
         with _collecting(failures):
             _check_not_shared(signatures, digest_in(entry), marker)
-            _delete_alone(repository, digest_in(entry), entry.get("mediaType"))
+            _delete_alone(repository, digest_in(entry), entry.get("mediaType"), record)
 
     # 2. Only what the registry returns now decides the result.
     remaining = [tagged.tag for tagged in (signatures, fallback) if _contains_marker(tagged.find(), marker)]
@@ -69,7 +70,7 @@ def _search(
     marked = list[Entry]()
     failures = list[UserFacingError]()
 
-    referrers = repository.referrers(image)
+    referrers = _list_referrers(repository, image, record)
     listed = set[str]()
     for referrer in referrers or ():
         with _collecting(failures):
@@ -96,13 +97,21 @@ def _search(
     return marked, failures
 
 
+def _list_referrers(repository: Repository, digest: str, record: AttachmentRecord) -> list[Entry] | None:
+    """Return what the referrers API lists, or None if the registry is not known to have that API."""
+    referrers = repository.referrers(digest)
+    if referrers is None and record.expects_referrers_api():
+        raise _unchecked_error(f"{repository} no longer lists attachments, so some may remain")
+    return referrers
+
+
 def _unchecked_error(cause: str) -> ImageError:
     reason = f"The withdrawal could not be checked. {cause}"
     next_step = "Ask the registry's operator to check its referrers API, or to delete any attachments."
     return ImageError("image.unreachable", reason, next_step)
 
 
-def _remove_entries(tagged: TaggedList, marker: Marker) -> None:
+def _remove_entries(tagged: TaggedList, marker: Marker, record: AttachmentRecord) -> None:
     """Remove the marked entries from a tagged list."""
     manifest = tagged.find()
     if manifest is None or not _contains_marker(manifest, marker):
@@ -113,16 +122,16 @@ def _remove_entries(tagged: TaggedList, marker: Marker) -> None:
     if not kept:
         # An empty list is the last resort, because Harbor's retention rules count it as an image.
         with suppress(ImageError):
-            _delete_alone(tagged.repository, manifest.digest, manifest.media_type)
+            _delete_alone(tagged.repository, manifest.digest, manifest.media_type, record)
         if tagged.find() is None:
             return
 
     tagged.replace(manifest, tagged.build(kept))
 
 
-def _delete_alone(repository: Repository, digest: str, media_type: object) -> None:
+def _delete_alone(repository: Repository, digest: str, media_type: object, record: AttachmentRecord) -> None:
     """Delete a manifest, unless the registry could delete other content along with it."""
-    if media_type not in MANIFESTS or repository.referrers(digest):
+    if media_type not in MANIFESTS or _list_referrers(repository, digest, record):
         reason = f"{repository}@{digest} was kept, because deleting it could also delete other content"
         next_step = "Check what it lists and what is attached to it before you delete it in the registry."
         raise ImageError("image.not_deleted", reason, next_step)

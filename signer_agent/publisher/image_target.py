@@ -95,6 +95,8 @@ def deliver(connect: Connect, address: str, *, is_latest: bool) -> None:
 
     public = f"{image.pinned}, and may be signed"
     try:
+        if repository.referrers(image.digest, BUNDLE_TYPE) is not None:
+            record.expect_referrers_api()
         for signatures in signed:
             _attach_signatures(repository, image, signatures, marker, record)
         referrers.push_attachment(

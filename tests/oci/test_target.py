@@ -601,16 +601,20 @@ def test_a_broken_referrers_api_and_a_planted_index_cause_no_false_withdrawal(
 
     registry.lists_referrers = True
     registry.lies.clear()
+    assert exit_code == 1
+    assert "could not be checked" in publisher.error
+
+    exit_code = publisher.run("1.0", "--withdraw")
     expected = (0, (0, 0, 0, 0)) if deletes else (1, (1, 1, 0, 0))
     assert (exit_code, publisher.attached(request)) == expected
 
 
 def test_a_record_that_was_lost_and_written_again_proves_no_withdrawal(publisher: Publisher) -> None:
+    publisher.registry.lists_referrers = False
     publisher.signed_release()
     assert publisher.run() == 0
     RECORD.unlink()
     assert publisher.run() == 0
-    publisher.registry.lists_referrers = False
 
     assert publisher.run("1.0", "--withdraw") == 1
     assert "could not be checked" in publisher.error

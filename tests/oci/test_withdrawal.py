@@ -301,3 +301,19 @@ def test_former_signature_lists_are_deleted_while_the_api_is_broken(
     remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert signers(harbor) == [THEIRS]
+
+
+def test_nothing_is_deleted_during_an_outage_of_the_api(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
+    """Only the API shows what Harbor would delete along with a manifest."""
+    record.begin()
+    record.expect_referrers_api()
+    add_signature(harbor.repository(), IMAGE, SIMPLE_SIGNING, b"payload", OURS, record=record)
+    push_attachment(harbor.repository(), IMAGE, "any/kind", b"ours", annotations=OURS, record=record)
+    before = set(harbor.manifests)
+    harbor.lists_referrers = False
+
+    with refuses("image.unreachable", match="no longer lists"):
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
+    assert before <= set(harbor.manifests)
