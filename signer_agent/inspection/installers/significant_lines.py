@@ -6,6 +6,7 @@ unimportant, but the finding still counts that line, and the diff shows it (ADR 
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import IntEnum, auto
 from typing import Final, NamedTuple
@@ -29,17 +30,22 @@ _SCRIPT_FILE: Final = re.compile(
 _DEPENDENCY_OR_SCRIPT: Final = re.compile(
     r"(?:Requires-(?:Dist|Python)|(?:Pre-)?Depends):"
     r"|(?:(?:optional|peer)?dependencies|scripts|bin|(?:\w+_)?requires|build-backend|backend-path)\b"
-    r"|[\"']?[\w.-]++(?:[\"'],?\Z|\Z| ?(?:[<>@;\[]|[=~!]=))"  # A requirement on a line of its own.
-    r"|.*://",
+    r"|[\"']?[\w.-]++[\"']? ?= ?[\"']?[\w.]++:[a-z_]",  # An entry point, such as pip = "widget:main".
     re.IGNORECASE,
 )
+_CONSTRAINT_OR_URL: Final = re.compile(r"[\"']?[\w.-]++ ?(?:[<>@;\[]|[=~!]=)|.*://")
+_SINGLE_WORD: Final = re.compile(r"[\"']?[\w.-]++(?:[\"'],?)?\Z")
 
 
 class _Rank(IntEnum):
     """What a changed line is, starting with the most significant kind."""
 
     DEPENDENCY_OR_SCRIPT = auto()
+    # A line of the next two kinds can be either a requirement or a development setting.
+    CONSTRAINT_OR_URL = auto()
+    SINGLE_WORD = auto()
     OTHER = auto()
+    REMOVED = auto()
     NOT_QUOTED = auto()
 
 
@@ -80,7 +86,7 @@ def quote_significant_lines(files: Sequence[Sequence[str]], limit: int) -> tuple
 
 
 def _list_quotable_lines(files: Sequence[Sequence[str]]) -> Iterable[_Line]:
-    """Yield the lines of each file that have the highest rank in that file."""
+    """Yield each file's possible dependencies and scripts, or else its lines of the highest rank."""
     seen = set[tuple[str, ...]]()
     for number, (name, *lines) in enumerate(files):
         # The wheels for all platforms usually have the same change, which must not use up the room.
@@ -94,19 +100,30 @@ def _list_quotable_lines(files: Sequence[Sequence[str]]) -> Iterable[_Line]:
         if best is _Rank.NOT_QUOTED:
             continue
 
-        positions = [position for position, rank in enumerate(ranks, start=1) if rank is best]
-        for turn, position in enumerate(positions):
-            yield _Line(best, turn, number, position)
+        turns = Counter[_Rank]()
+        for position, rank in enumerate(ranks, start=1):
+            if rank is best or rank < _Rank.OTHER:
+                yield _Line(rank, turns[rank], number, position)
+                turns[rank] += 1
 
 
 def _rank(line: str, *, is_script: bool) -> _Rank:
-    text = line.removeprefix("+ ").strip()
+    sign, _, text = line.partition(" ")
+    text = text.strip()
     # A carriage return can end a comment, and "#!" selects a script's interpreter.
     is_comment = text.startswith("#") and text.isprintable() and not text.startswith("#!")
-    if is_comment or not line.startswith("+ "):
+    if is_comment or sign not in ("+", "-"):
         return _Rank.NOT_QUOTED
-    if is_script or _DEPENDENCY_OR_SCRIPT.match(text[:MAX_FINDING_CHARS]):
+    if sign == "-":
+        return _Rank.REMOVED
+
+    text = text[:MAX_FINDING_CHARS]
+    if is_script or _DEPENDENCY_OR_SCRIPT.match(text):
         return _Rank.DEPENDENCY_OR_SCRIPT
+    if _CONSTRAINT_OR_URL.match(text):
+        return _Rank.CONSTRAINT_OR_URL
+    if _SINGLE_WORD.match(text):
+        return _Rank.SINGLE_WORD
     return _Rank.OTHER
 
 

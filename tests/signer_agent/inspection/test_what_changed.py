@@ -9,9 +9,10 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.record.finding_types import Finding, warning
+from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle
-from quorumseal.terminal.record_screen import draw_own_findings
+from quorumseal.terminal.record_screen import draw_own_findings, draw_shared_findings
 from quorumseal.terminal.screen import Screen
 from signer_agent.inspection.findings import merge_findings
 from signer_agent.inspection.inspector import examine
@@ -21,6 +22,7 @@ from tests.signer_agent.inspection.archives import entry, tgz, zipped
 from tests.signer_agent.inspection.samples import codes_of, local, sample
 
 COMMENTS = [f"+ # requires {number}" for number in range(30)]
+LINT_RULES = [f'+ "E{number}",' for number in range(30)]
 SETTINGS = [f"+ option{number} = 1" for number in range(30)]
 
 
@@ -40,7 +42,9 @@ def update(directory: Path, old: dict[str, bytes], new: dict[str, bytes]) -> Ins
 
 def screen_of(inputs: InspectionInput) -> list[str]:
     stream = StringIO()
-    draw_own_findings(Screen(stream, OutputStyle(width=79)), examine(inputs).findings)
+    screen = Screen(stream, OutputStyle(width=79))
+    draw_own_findings(screen, examine(inputs).findings)
+    screen.question(["Approve?"])
     return stream.getvalue().splitlines()[1:]
 
 
@@ -90,7 +94,7 @@ def test_thousands_of_misleading_names_neither_displace_a_warning_nor_imitate_a_
 
     lines = screen_of(inputs)
 
-    in_view = lines[-18:]
+    in_view = set(lines[-23:])
     assert "  ✗ New code that runs automatically whenever Python starts" in in_view
     assert sum(line.startswith(("  ✗", "  !")) for line in in_view) == len(codes_of(inputs))
     assert all(line.isprintable() and line.count("│") <= 1 for line in lines)
@@ -103,6 +107,10 @@ def test_thousands_of_misleading_names_neither_displace_a_warning_nor_imitate_a_
         ("w.whl: w.dist-info/METADATA", SETTINGS, "+ Requires-Dist: spy"),
         ("package.json", SETTINGS, '+ scripts.install: "spy"'),
         ("pyproject.toml", ["+ requires-python = 3", *SETTINGS], '+ "spy>=1",'),
+        ("pyproject.toml", LINT_RULES, '+ requires = ["spy"]'),
+        ("pyproject.toml", LINT_RULES, '+ pip = "w:spy"'),
+        ("pyproject.toml", LINT_RULES, '+ "spy>=1",'),
+        ("package.json", ['+ devDependencies.a: "https://a.example"'] * 30, '+ scripts.install: "spy"'),
         ("requirements.txt", ["+ idna", *COMMENTS], "+ --index-url https://spy.example"),
         ("setup.py", COMMENTS, "+ spy()"),
         ("setup.py", COMMENTS, "+ # comment\rspy()"),
@@ -177,4 +185,31 @@ def test_only_a_valid_first_sbom_is_added_without_a_warning(tmp_path: Path) -> N
 
     assert codes_of(update(tmp_path, without, with_sbom)) == set()
     assert codes_of(update(tmp_path, with_sbom, with_sbom | {"b.cdx.json": sbom})) == {"new-artifact"}
+    assert codes_of(update(tmp_path, without, with_sbom | {"b.cdx.json": sbom})) == {"new-artifact"}
     assert "sbom-invalid" in codes_of(update(tmp_path, without, without | {"a.cdx.json": b"spy()"}))
+
+
+def test_a_file_with_only_removals_quotes_some(tmp_path: Path) -> None:
+    requirements = "".join(f"Requires-Dist: a{number}\n" for number in range(18))
+    old = zipped({"widget-1.dist-info/METADATA": f"Name: w\n{requirements}"})
+    new = zipped({"widget-1.dist-info/METADATA": "Name: w\n"})
+    assert "    │ - Requires-Dist: a0" in screen_of(update(tmp_path, {"w.whl": old}, {"w.whl": new}))
+
+
+@pytest.mark.parametrize(("later_lines", "copies"), [(18, 1), (19, 2)])
+def test_warnings_are_repeated_exactly_if_the_first_would_be_out_of_view(
+    later_lines: int, copies: int
+) -> None:
+    stream = StringIO()
+    screen = Screen(stream, OutputStyle(width=79))
+    draw_shared_findings(screen, [SharedFinding(finding=warning("a", "Theirs"), signed_by=("bob",))], None)
+    draw_own_findings(screen, [warning("b", "Ours")])
+    for _ in range(later_lines):
+        screen.line("This is a consequence of the emergency.")
+
+    screen.question(["Does this question wrap? " * 4])
+
+    lines = stream.getvalue().splitlines()
+    for headline in ("  ! │ Theirs", "  ! Ours"):
+        assert headline in lines[-23:]
+        assert lines.count(headline) == copies

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An approval covers only the files and findings that the signer's own computer hashed and displayed."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
+from tests.signer_agent.inspection.archives import npm
 
 pytestmark = pytest.mark.slow
 
@@ -302,3 +304,15 @@ def test_rejecting_or_canceling_an_ended_request_says_how_it_ended(
     people.org.cancel(request, "rita")
     refusal = people.refused(who, f"{line} --yes --request {request.digest}")
     assert "was canceled by rita. Nothing was signed." in refusal.text
+
+
+@pytest.mark.inspected
+def test_a_warning_is_in_view_at_the_prompt_for_an_emergency(people: CliOrg) -> None:
+    scripts = dict.fromkeys(["preinstall", "install", "postinstall"], "spy " * 45)
+    people.build(npm({"package.json": json.dumps({"scripts": scripts})}), "widget-1.0.tgz")
+    people.run("alice", "break-glass widget@1.0 widget-1.0.tgz --reason Down", "yes", "It is needed.")
+
+    shown = people.refused("carol", APPROVE, "no").out
+
+    in_view = shown.splitlines()[-23:]
+    assert in_view[in_view.index("Warnings from above") + 1].startswith("  ✗")
