@@ -17,11 +17,10 @@ from typing import Final
 import pytest
 
 from tests.deploy.harness import needs_caddy
-from tests.docs.guide import Example, RunningExample
 from tests.harness.fake_clock import read_clock, set_clock, skip_time
 from tests.harness.oidc_issuer import ACCOUNT
 from tests.harness.process_org import OPERATOR, THREE, CommandResult, ProcessOrg
-from tests.harness.suggested_commands import find_commands
+from tests.harness.terminal import Terminal, suggested
 from tests.harness.tutorial_org import TutorialOrg, following_tutorial
 from tests.harness.waiting import eventually
 from tests.signer_agent.publisher.harness import PASSWORD, run_program
@@ -33,54 +32,6 @@ PUBLISHED: Final = ("1.0", "1.2", "1.2.1", "1.3", "1.4", "1.5")
 
 def commit_of(version: str) -> str:
     return sha256(version.encode()).hexdigest()[:40]
-
-
-def suggested(screen: CommandResult, beginning: str) -> str:
-    """Return the arguments of the one command on a screen that can be pasted, and starts with these words."""
-    commands = {line for line, is_complete in find_commands(screen.out) if is_complete}
-    matching = [line for line in commands if line.startswith(beginning)]
-    assert len(matching) == 1, f"The screen should suggest {beginning!r} once:\n{screen.out}"
-    return matching[0]
-
-
-class Terminal:
-    """One command at a person's terminal."""
-
-    def __init__(self, team: ProcessOrg, person: str, line: str) -> None:
-        self._running = RunningExample(team, person, Example(f"quorumseal {line}"))
-        self._answered = ""
-        """The text on the terminal when the last answer was typed."""
-
-    def answer(self, *answers: str) -> None:
-        """Type each answer at the next prompt."""
-        for answer in answers:
-            assert self._wait_for_prompt(), f"Nothing asked for {answer!r}:\n{self._running.printed}"
-            self._answered = self._running.printed
-            self._running.type(answer)
-
-    def read(self, last_words: str) -> CommandResult:
-        """Wait until the command has printed a line that ends with these words, and return its screen."""
-        running = self._running
-        eventually(lambda: f"{last_words}\n" in running.printed or running.process.poll() is not None)
-        return CommandResult(0, running.printed, "")
-
-    def finish(self, *answers: str, exit_code: int = 0) -> CommandResult:
-        """Answer the remaining prompts, of which there must be no others, and return the screen."""
-        self.answer(*answers)
-        assert not self._wait_for_prompt(), f"There is an unexpected prompt:\n{self._running.printed}"
-        screen = CommandResult(exit_code, self._running.finish(exit_code=exit_code), "")
-        # Nobody should ever have to choose between two requests.
-        assert "--request" not in screen.text, screen.out
-        return screen
-
-    def _wait_for_prompt(self) -> bool:
-        """Wait for a new prompt, and return False if the command ends instead."""
-
-        def is_asking() -> bool:
-            return (printed := self._running.printed).endswith(": ") and printed != self._answered
-
-        eventually(lambda: is_asking() or self._running.process.poll() is not None)
-        return self._running.process.poll() is None
 
 
 class Quarter:
@@ -267,7 +218,7 @@ def ratify_the_hotfix(quarter: Quarter) -> None:
 def welcome_dave(quarter: Quarter) -> None:
     adding = quarter.start("alice", "team add dave engineering")
     adding.answer(ACCOUNTS["dave"])
-    invited = adding.read(f"--account github.com={ACCOUNTS['dave']}")
+    invited = adding.read_until(f"--account github.com={ACCOUNTS['dave']}\n")
     (invitation,) = re.findall(r"dave@acme@\S+", invited.out)
 
     # A prompt for a passphrase would read the terminal of whoever runs the tests, so Dave uses a file.
@@ -314,7 +265,7 @@ def replace_the_lost_key_of_dave(quarter: Quarter) -> None:
     locked_out = quarter.run("dave", approve, "yes", exit_code=3)
 
     resetting = quarter.start("carol", suggested(locked_out, "team reset"))
-    invited = resetting.read("  quorumseal team reset dave")
+    invited = resetting.read_until("  quorumseal team reset dave\n")
     (invitation,) = re.findall(r"dave@acme@\S+", invited.out)
     reply = quarter.run("dave", suggested(invited, "join"), invitation).reply
     proposed = resetting.finish(reply, "yes")
