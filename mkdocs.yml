@@ -62,6 +62,7 @@ nav:
       - docs/install/upgrade.md
   - Tutorials:
       - docs/tutorials/demo.md
+      - docs/tutorials/production.md
       - docs/tutorials/first-release.md
       - docs/tutorials/publish-from-ci.md
       - docs/tutorials/threshold-signature.md
