@@ -151,9 +151,10 @@ def test_the_wheel_contains_exactly_the_product_packages_and_shell_support_files
     assert places == {path.relative_to(ROOT).as_posix() for path in package + shared}
 
 
-def test_each_attack_in_the_threat_model_cites_a_test_file_or_directory() -> None:
-    page = (ROOT / "docs/explanation/threat-model.md").read_text()
-    rows = re.findall(r"(?m)^\|.*", page.partition("\n## Attacks and defenses\n")[2])
+def test_each_attack_in_the_guide_for_reviewers_cites_a_test_file_or_directory() -> None:
+    page = (ROOT / "docs/project/security-review.md").read_text()
+    section = page.partition("\n## Attacks and defenses\n")[2].partition("\n## ")[0]
+    rows = re.findall(r"(?m)^\|.*", section)
     headers = ("| Attack |", "| Attacker |", "|---")
     attacks = [row for row in rows if not row.startswith(headers)]
     assert attacks
@@ -168,10 +169,20 @@ def test_every_test_path_that_a_document_cites_exists() -> None:
 
 
 def test_each_limitation_gives_advice() -> None:
-    entries = re.split(r"(?m)^#{2,} ", (ROOT / "docs/explanation/limitations.md").read_text())[1:]
-    assert entries
-    for entry in entries:
-        assert "**What you can do:**" in entry, entry
+    sections = (ROOT / "docs/explanation/limitations.md").read_text().split("\n## ")[1:]
+    assert sections
+    for section in sections:
+        subsections = section.split("\n### ")[1:]
+        for entry in subsections or [section]:
+            assert "**What you can do:**" in entry or "| What you can do |" in entry, entry
+
+
+def test_each_situation_in_the_table_of_stops_gives_advice() -> None:
+    page = (ROOT / "docs/explanation/limitations.md").read_text()
+    # A row that starts in bold is only the title of a group of rows.
+    advice = re.findall(r"(?m)^\| \w.*\|(.*)\|$", page)
+    assert advice
+    assert all(cell.strip() for cell in advice)
 
 
 @pytest.mark.slow
