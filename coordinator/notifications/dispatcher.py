@@ -457,6 +457,8 @@ class ChannelDispatcher:
                 continue
 
             marks = {mark for name in message.to for mark in _marks(notification, name)}
+            if notification.replaces:
+                marks.update(mark for name in message.to for mark in _marks(notification.replaces, name))
             sent.update(marks)
             topic.unsent.append(_Unsent(topic, message, marks_name, marks))
 

@@ -280,7 +280,9 @@ class ReleaseEvents:
                 yield ceremony.ceremony.until
 
     def _provisional_notice(self, since: datetime, until: datetime) -> Notification:
-        at = latest_round(since, until, at=self._record.as_of)
+        # Reminders to ratify also count from the request, so with the same deadline they share an email.
+        requested_at = self._ceremony.chain[0].entry.at
+        at = max(since, latest_round(requested_at, until, at=self._record.as_of))
         notice = self._status_notice(
             "provisional",
             f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",

@@ -120,3 +120,31 @@ def test_a_phone_gets_a_link_to_the_request_whose_veto_stops_the_most() -> None:
     assert notifier.message("finn").link == notifier.phone_link(emergency.digest, "finn")
     notifier.dispatch(HOUR)  # The regular request expires, and the emergency goes on.
     assert notifier.message("erin").link == notifier.phone_link(emergency.digest, "erin")
+
+
+@pytest.mark.parametrize("was_invited", [True, False])
+def test_an_emergency_is_announced_only_to_those_who_got_no_invitation(was_invited: bool) -> None:
+    notifier = Notifier(org := org_with_findings())
+    emergency = org.submit_request(action="break-glass")
+    if was_invited:
+        notifier.dispatch()
+    org.approve(emergency, "alice")
+
+    sent = notifier.dispatch()
+    if was_invited:
+        assert sent == {}
+    else:
+        assert sent["Break-glass: widget 1.0 was requested"] == "alice audit bob rita"
+
+
+def test_the_reminders_of_an_expiry_and_of_its_ratification_are_due_together() -> None:
+    notifier = Notifier(org := org_with_findings())
+    regular = org.submit_request(notes=RequestNotes(deadline=org.now + 3 * DAY).to_json())
+    org.approve(org.escalate(regular, "rita"))
+    org.wait(30 * MINUTE)
+    org.cosign_checkpoint()
+    notifier.dispatch()
+
+    subjects = " ".join(notifier.dispatch(35 * HOUR + 31 * MINUTE))
+    assert "Reminder: Please ratify" in subjects
+    assert "Reminder: Break-glass: widget 1.0 expires" in subjects
