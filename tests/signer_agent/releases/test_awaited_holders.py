@@ -88,3 +88,15 @@ def test_show_asks_nothing_if_no_signature_can_be_waiting_or_the_coordinator_is_
     people.link.is_down = case == "outage"
     monkeypatch.setattr(people.link, "get_release_key_status", fail)
     assert people.run("alice", "show widget@1.0 --json").json["awaited_holders"] == []
+
+
+@WITH_KEY
+def test_fetch_says_once_that_the_signatures_are_missing(people: CliOrg) -> None:
+    people.org.release()
+    people.link.change_published = lambda published: replace(published, signing_delay="")
+    assert "not available yet" in people.run("alice", "fetch widget@1.0").text
+
+    report(people, {"widget@1.0": "dan"})
+    fetched = people.run("alice", "fetch widget@1.0").text
+    assert fetched.count("waiting for the key share holder dan") == 1
+    assert "not available yet" not in fetched
