@@ -113,12 +113,12 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
     screen = people.run("alice", "audit check", exit_code=3)
     assert screen.out.startswith("✓ All ")
     assert "✗" not in screen.out
-    for text in (
-        "│ Ticket: INC-7",
-        "Add pia as",
-        "Add a release rule for gizmo",
-    ):
-        assert text in screen.text
+    assert "│ Ticket: INC-7" in screen.text
+    policies = people.run("alice", "audit query policies").text
+    for text in ("Add pia as", "Add a release rule for gizmo"):
+        assert text not in screen.text
+        assert text in policies
+        assert text in str(report["changes"])
     # An accepted warning is not an exception, but it stays in the record.
     assert "It is a backport." not in screen.text
     assert "alice: It is a backport." in people.run("alice", "audit query warnings").text
