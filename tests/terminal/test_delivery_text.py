@@ -11,7 +11,7 @@ from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.duty_text import next_commands, situation_text
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record
-from quorumseal.terminal.summary_line import Viewer
+from quorumseal.terminal.summary_line import Viewer, verdict_line
 from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import report, with_targets
 from tests.terminal.harness import CAROL, render
@@ -93,3 +93,16 @@ def test_a_failed_delivery_says_where_the_cause_is(outcomes: str) -> None:
     assert next_commands(record, CAROL) == [
         ("To retry delivering it once the cause is fixed:", "quorumseal publish widget@1.0")
     ]
+
+
+def test_a_revoked_release_is_red_in_a_list_only_until_it_is_withdrawn() -> None:
+    org = org_with_findings(**with_targets())
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release("1.0", "revoke")
+    assert render(lambda screen: draw_list(screen, [org.record()], CAROL)).startswith("✗")
+
+    report(org, request, "withdrawn")
+    row = render(lambda screen: draw_list(screen, [org.record()], CAROL))
+    assert row == "· widget@1.0  revoked; reported withdrawn\n"
+    assert verdict_line(org.record(), CAROL) == (Severity.CRITICAL, "widget 1.0 is revoked.")
