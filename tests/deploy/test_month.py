@@ -331,8 +331,8 @@ def break_glass(
     declared = month.run("alice", f"break-glass widget@{version} {files} --reason 'Logins fail.'", "yes")
     month.expect_mail({"Break-glass": month.everyone()})
     approve(month, engineer)
-    # Both engineers now get the alert for bystanders, and Bob is asked for his regular approval.
-    month.expect_mail({"was requested": f"bob {engineer}"})
+    # The emergency no longer needs Bob, so he is asked for his regular approval.
+    month.expect_mail({f"Please review widget {version}": "bob"})
     approve(month, security)
     month.expect_mail({"can be vetoed": month.everyone()})
     assert not month.files_on_index(version)
