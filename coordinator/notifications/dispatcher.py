@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 
 from coordinator.notifications.combining import MAX_COMBINED_MESSAGES, combine, rank
 from coordinator.notifications.duty_events import (
-    Duty,
+    DutyMessage,
     assign_duties,
     list_unfinished_releases,
     summarize_duties,
@@ -138,7 +138,7 @@ class ChannelDispatcher:
         self._retry_delays: dict[str, timedelta] = {}
 
         self._unread_releases: list[str] = []
-        self._collected_duties: list[Duty] = []
+        self._collected_duties: list[DutyMessage] = []
         self._duties_found_at: dict[str, datetime] = {}
 
         self.is_down = False
@@ -368,7 +368,9 @@ class ChannelDispatcher:
         self._add_new_duties(topic, self._collected_duties, state, now)
         return _next_recheck(now)
 
-    def _add_new_duties(self, topic: _Topic, duties: Sequence[Duty], state: LogState, now: datetime) -> None:
+    def _add_new_duties(
+        self, topic: _Topic, duties: Sequence[DutyMessage], state: LogState, now: datetime
+    ) -> None:
         found_at = {duty.identity: self._duties_found_at.get(duty.identity, now) for duty in duties}
         self._duties_found_at = found_at
 

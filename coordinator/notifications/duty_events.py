@@ -40,7 +40,7 @@ _URGENT: Final = (PendingAction.ESCALATE_AGAIN, PendingAction.REVOKE, PendingAct
 _MAX_LISTED_DUTIES: Final = 10
 
 
-class Duty(Frozen):
+class DutyMessage(Frozen):
     """One step of a release, in the words for one recipient."""
 
     recipient: str
@@ -73,7 +73,9 @@ def list_unfinished_releases(
     return sorted(releases)
 
 
-def assign_duties(record: ReleaseRecord, state: LogState, reaches: Callable[[str], bool]) -> Iterator[Duty]:
+def assign_duties(
+    record: ReleaseRecord, state: LogState, reaches: Callable[[str], bool]
+) -> Iterator[DutyMessage]:
     """Yield each owed step for its signers, or for the administrators if no signer can be notified."""
     for step in _owed_steps(record):
         reachable_signers = {name for name in step.signers if reaches(name)}
@@ -83,7 +85,7 @@ def assign_duties(record: ReleaseRecord, state: LogState, reaches: Callable[[str
             viewer = Viewer(name=name)
             if suggestion := find_command(step, record, viewer):
                 label, command = suggestion
-                yield Duty(
+                yield DutyMessage(
                     recipient=name,
                     release=f"{record.product}@{record.version}",
                     step=step,
@@ -107,7 +109,7 @@ def _owed_steps(record: ReleaseRecord) -> Iterator[NextStep]:
             yield step
 
 
-def summarize_duties(duties: Sequence[Duty], *, since: datetime) -> Notification:
+def summarize_duties(duties: Sequence[DutyMessage], *, since: datetime) -> Notification:
     """Return one message for some duties of one recipient, the newest of which was found at ``since``."""
     # Several requests can lead to the same advice, such as the holds of two people.
     distinct = {(duty.explanation, duty.command): duty for duty in duties}.values()

@@ -177,7 +177,7 @@ def _break_glass(context: CommandContext, options: Options) -> int | None:
 
 def _find_candidate_groups(context: CommandContext, options: Options) -> list[list[CeremonyState]]:
     """Return the open requests to escalate, join, or replace, or only the group that ``--request`` names."""
-    groups = visible_groups(context, options.release, options, duties=[PendingAction.ESCALATE_AGAIN])
+    groups = visible_groups(context, options.release, options, actions=[PendingAction.ESCALATE_AGAIN])
     if options.request is None:
         return groups
 
