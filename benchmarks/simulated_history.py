@@ -20,7 +20,7 @@ from coordinator.process.clock import LogClock
 from coordinator.server.bootstrap import origin_of
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage
-from coordinator.storage.transaction import LabelCache, Transaction
+from coordinator.storage.transaction import IndexCache, Transaction
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
 from quorumseal.frozen import Frozen, replace
@@ -157,7 +157,7 @@ def _regular_release(number: int) -> str:
     return f"{PRODUCTS[number % len(PRODUCTS)]}@{number // len(PRODUCTS) + 1}.0"
 
 
-class _LastingCache(LabelCache):
+class _LastingCache(IndexCache):
     """A cache that never drops the long lists, which the rules read for each policy or each request."""
 
     _LASTING: Final = {index_keys.COMMITS, *map(index_keys.revocations, (None, *PRODUCTS))}
@@ -166,20 +166,20 @@ class _LastingCache(LabelCache):
         super().__init__()
         self._lasting: dict[str, list[StoredEntry]] = {}
 
-    def find(self, label: str) -> Sequence[StoredEntry] | None:
-        return self._lasting.get(label) if label in self._LASTING else super().find(label)
+    def find(self, index_key: str) -> Sequence[StoredEntry] | None:
+        return self._lasting.get(index_key) if index_key in self._LASTING else super().find(index_key)
 
-    def keep(self, label: str, found: Sequence[StoredEntry]) -> None:
-        if label in self._LASTING:
-            self._lasting[label] = [*found]
+    def keep(self, index_key: str, found: Sequence[StoredEntry]) -> None:
+        if index_key in self._LASTING:
+            self._lasting[index_key] = [*found]
         else:
-            super().keep(label, found)
+            super().keep(index_key, found)
 
-    def add(self, label: str, logged: StoredEntry) -> None:
-        if label in self._lasting:
-            self._lasting[label].append(logged)
+    def add(self, index_key: str, logged: StoredEntry) -> None:
+        if index_key in self._lasting:
+            self._lasting[index_key].append(logged)
         else:
-            super().add(label, logged)
+            super().add(index_key, logged)
 
 
 @contextmanager
@@ -188,8 +188,8 @@ def _copying_entries(writer: Writer, replica: Replica) -> Iterator[None]:
     added: dict[int, tuple[StoredEntry, list[str]]] = {}
     add = Transaction.add
 
-    def record(transaction: Transaction, stored: StoredEntry, labels: Iterable[str]) -> None:
-        added[stored.position] = stored, [*labels]
+    def record(transaction: Transaction, stored: StoredEntry, indexed_under: Iterable[str]) -> None:
+        added[stored.position] = stored, [*indexed_under]
         add(transaction, *added[stored.position])
 
     def store(head: LogHead) -> None:
@@ -232,7 +232,7 @@ class Simulation:
             # This process has just made every signature that it would verify. Agents verify them all later.
             stack.enter_context(patch.object(PublicKey, "verify", lambda *_: None))
             stack.enter_context(patch.object(mldsa44, "verify", lambda *_: None))
-            stack.enter_context(patch("coordinator.writer.writer.LabelCache", _LastingCache))
+            stack.enter_context(patch("coordinator.writer.writer.IndexCache", _LastingCache))
             # The steps run the timers, at simulated times.
             stack.enter_context(patch("coordinator.writer.writer.TimerSchedule.is_due", return_value=False))
             storage = stack.enter_context(closing(Storage(self._settings.database, "acme", create=True)))

@@ -63,8 +63,8 @@ class DashboardScope(AuditScope):
         entries: list[StoredEntry] = []
         for product, version in versions:
             for request in self.store.find(index_keys.requests_in_any_case(product, version)):
-                label = index_keys.ceremony(request.entry.ceremony or "")
-                entries += [stored for stored in self.store.find(label) if stored.entry.ceremony]
+                index_key = index_keys.ceremony(request.entry.ceremony or "")
+                entries += [stored for stored in self.store.find(index_key) if stored.entry.ceremony]
 
             vetoes = list_vetoes(self.store, product, version)
             entries += [veto.stored for veto in vetoes if veto.stored.entry.type is EntryType.NOTE]
@@ -81,12 +81,12 @@ class DashboardScope(AuditScope):
 
     def _add_statement(self, stored: StoredEntry) -> None:
         statement = statement_in(stored.entry)
-        for label in audit_keys_of(statement):
-            self._index[label].append(stored)
+        for index_key in audit_keys_of(statement):
+            self._index[index_key].append(stored)
         self._references += references_of(statement, stored.entry.at)
 
-    def scan(self, label: str) -> list[StoredEntry]:
-        return self._index[label]
+    def scan(self, index_key: str) -> list[StoredEntry]:
+        return self._index[index_key]
 
     def references(self) -> list[AttachmentReference]:
         return self._references

@@ -62,13 +62,13 @@ class LogSnapshot:
 
     def releases_in(self, days: Days) -> tuple[list[ReleaseRecord], bool]:
         """Return the releases approved or first requested in a period, and whether that list is complete."""
-        labels = index_keys.COMMITS, index_keys.releases()
-        names, is_complete = self.find_names([(label, days) for label in labels], MAX_RELEASES)
+        lookups = index_keys.COMMITS, index_keys.releases()
+        names, is_complete = self.find_names([(index_key, days) for index_key in lookups], MAX_RELEASES)
         return list(self.records(names)), is_complete
 
     def find_names(self, searches: Iterable[tuple[str, Days]], max_entries: int) -> tuple[list[_Name], bool]:
         """Return the newest releases that have an index key in a period, and whether that is all."""
-        results = [self._within(label, days, max_entries + 1) for label, days in searches]
+        results = [self._within(index_key, days, max_entries + 1) for index_key, days in searches]
         newest_first = sorted(chain(*results), key=lambda stored: -stored.position)
         requests = dict.fromkeys(stored.entry.ceremony or "" for stored in newest_first)
         names = list(dict.fromkeys(self._name_of(request) for request in requests))
@@ -88,21 +88,21 @@ class LogSnapshot:
         requested = request_in(self.history.find(index_keys.statement(request), newest=1)[0])
         return requested.product, requested.version
 
-    def _within(self, label: str, days: Days, limit: int) -> list[StoredEntry]:
+    def _within(self, index_key: str, days: Days, limit: int) -> list[StoredEntry]:
         """Return a period's newest entries under an index key."""
-        start = self._find_position(label, days.start)
-        end = self._find_position(label, days.end)
-        entries = self.history.find(label, newest=min(limit, end - start), before=end)
+        start = self._find_position(index_key, days.start)
+        end = self._find_position(index_key, days.end)
+        entries = self.history.find(index_key, newest=min(limit, end - start), before=end)
         return [stored for stored in entries if stored.position >= start]
 
-    def _find_position(self, label: str, at: datetime) -> int:
+    def _find_position(self, index_key: str, at: datetime) -> int:
         """Return the position of the first entry under an index key that is not older than ``at``.
 
         Timestamps in the log never decrease, so a binary search can find it.
         """
 
         def is_later(position: int) -> bool:
-            last = self.history.find(label, newest=1, before=position + 1)
+            last = self.history.find(index_key, newest=1, before=position + 1)
             return bool(last) and last[0].entry.at >= at
 
         return bisect_left(range(self.state.size), True, key=is_later)

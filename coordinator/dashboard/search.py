@@ -69,17 +69,17 @@ def search_releases(
 
 
 def _find_exact(history: LogHistory, products: Sequence[str], words: Sequence[str]) -> Iterator[_Name]:
-    labels = (index_keys.requests_in_any_case(product, word) for product in products for word in words)
-    for label in labels:
-        for stored in history.find(label, newest=1):
+    lookups = (index_keys.requests_in_any_case(product, word) for product in products for word in words)
+    for index_key in lookups:
+        for stored in history.find(index_key, newest=1):
             name = _name_of(history, stored)
             if _matches(history, name, words):
                 yield name
 
 
-def _scan(history: LogHistory, label: str, words: Sequence[str], before: int | None) -> SearchPage:
+def _scan(history: LogHistory, index_key: str, words: Sequence[str], before: int | None) -> SearchPage:
     names: list[_Name] = []
-    entries = history.find(label, newest=MAX_EXAMINED + 1, before=before)
+    entries = history.find(index_key, newest=MAX_EXAMINED + 1, before=before)
     for examined, stored in enumerate(reversed(entries)):
         if examined == MAX_EXAMINED or len(names) == MAX_RESULTS:
             return SearchPage(names=tuple(names), resume_at=stored)

@@ -16,7 +16,7 @@ from coordinator.storage.database_copy import read_rows
 from coordinator.storage.restore_detection import forget_location, has_moved
 from coordinator.storage.storage import Storage
 from coordinator.storage.tables import attachments, papers
-from coordinator.storage.transaction import LabelCache, Transaction
+from coordinator.storage.transaction import IndexCache, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.replay.log_state import LogState, append_entry, start_log
@@ -83,7 +83,7 @@ def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogH
     with storage.writing() as transaction:
         head = load_head(transaction)
         size_before = transaction.size
-        transaction.cache = LabelCache()
+        transaction.cache = IndexCache()
 
         has_pages = False
         for item in items:

@@ -137,8 +137,8 @@ class _CommitCache:
         self._size = transaction.size
 
     def find(
-        self, label: str, *, newest: int | None = None, before: int | None = None
+        self, index_key: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        if label != index_keys.COMMITS or newest is not None:
-            return self._transaction.find(label, newest=newest, before=before)
+        if index_key != index_keys.COMMITS or newest is not None:
+            return self._transaction.find(index_key, newest=newest, before=before)
         return [stored for stored in self._commits if before is None or stored.position < before]

@@ -10,11 +10,11 @@ every release that cannot be ruled out, and checking a release needlessly has no
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Annotated, Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
-from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.objects import JsonName, JsonObject
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import approved_request, release_name
 from quorumseal.replay.log_state import LogState
@@ -30,7 +30,7 @@ MAX_BACKLOG_ITEMS: Final = 2000
 class Scan(JsonObject):
     """The commit entries that have an index key and lie between two positions. They are read newest first."""
 
-    label: str = index_keys.COMMITS
+    index_key: Annotated[str, JsonName("label")] = index_keys.COMMITS
     after: int = 0
     before: int | None = None
     """This is None until the scan starts, so equal scans that are still waiting can be merged."""
@@ -43,15 +43,15 @@ def scans_since(position: int, state: LogState, history: LogHistory) -> Iterator
     for commit in find_backward(history, index_keys.revocations(), after=position - 1):
         # A revocation applies to its version, and to the same files in every other version (V6).
         request = approved_request(history, commit)
-        yield Scan(label=index_keys.released(request.product, request.version))
+        yield Scan(index_key=index_keys.released(request.product, request.version))
         for file in request.artifacts:
-            yield Scan(label=index_keys.released_file(request.product, file.digest.sha256))
+            yield Scan(index_key=index_keys.released_file(request.product, file.digest.sha256))
 
     if state.size - position > MAX_BACKLOG_ITEMS:
         yield Scan()  # A subscriber that is new or far behind would otherwise load years of releases at once.
     else:
         for ceremony in witnessed_since(history, position):
-            yield Scan(label=index_keys.released(ceremony.request.product, ceremony.request.version))
+            yield Scan(index_key=index_keys.released(ceremony.request.product, ceremony.request.version))
 
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
         yield from _scans_for_policy_change(LoggedPolicy.of(before).policy, state.policy, history)
@@ -91,7 +91,7 @@ def read_page(
             break
 
         scan = scans.pop(0)
-        for commit in find_backward(history, scan.label, after=scan.after, before=scan.before):
+        for commit in find_backward(history, scan.index_key, after=scan.after, before=scan.before):
             if len(releases) == MAX_PAGE_RELEASES or visits == MAX_BACKLOG_ITEMS:
                 rest_of_scan = replace(scan, before=commit.position + 1)
                 return list(releases.values()), (rest_of_scan, *scans)
@@ -112,7 +112,7 @@ def _merge_scans(new: Sequence[Scan], old: Sequence[Scan]) -> list[Scan]:
     everything = Scan()
     urgent = [scan for scan in new if scan != everything]
     scans = list(dict.fromkeys([*urgent, *old, *new]))
-    scans.sort(key=lambda scan: (scan.label == index_keys.COMMITS, -scan.after))
+    scans.sort(key=lambda scan: (scan.index_key == index_keys.COMMITS, -scan.after))
 
     if len(scans) > MAX_BACKLOG_ITEMS:
         scans[MAX_BACKLOG_ITEMS:] = [everything]

@@ -3,8 +3,8 @@
 
 ``storage.Storage`` opens a database, checks its schema version and its organization, and hands out
 ``transaction.Transaction`` objects. A transaction reads and writes log entries, the index that finds entries
-by label, attachments, and a small key-value store for data outside the log. ``tables`` defines the schema,
-and ``migrations`` upgrades older schemas.
+by index key, attachments, and a small key-value store for data outside the log. ``tables`` defines the
+schema, and ``migrations`` upgrades older schemas.
 
 ``engines`` manages the connection pools. It relies on ``sqlite`` and ``postgresql``, which reject any
 configuration that could lose a committed transaction in a power failure.

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Schema migrations, each of which upgrades the database by one version.
 
-To change a table, or the format of a label, a key-value item, or the snapshot: increase ``tables.VERSION``,
-add a migration here, and keep the old table definitions in ``_OLD_TABLES``. Never change a migration that has
-been released. Never change the ``identity`` table either, because older programs read it to recognize a newer
-database.
+To change a table, or the format of an index key, a key-value item, or the snapshot: increase
+``tables.VERSION``, add a migration here, and keep the old table definitions in ``_OLD_TABLES``. Never change
+a migration that has been released. Never change the ``identity`` table either, because older programs read it
+to recognize a newer database.
 """
 
 from collections.abc import Callable

@@ -22,7 +22,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 FORMAT: Final = 1
 VERSION: Final = 4
-"""The schema version. It also covers the formats of labels, key-value items, and the snapshot."""
+"""The schema version. It also covers the formats of index keys, key-value items, and the snapshot."""
 OLDEST_VERSION: Final = 4
 """The first schema version, from which the migrations start."""
 

@@ -105,14 +105,14 @@ class _PrivateView:
         self._history = history
         self._added = MemoryStore()
 
-    def add(self, logged: StoredEntry, labels: Iterable[str]) -> None:
-        self._added.add(logged, labels)
+    def add(self, logged: StoredEntry, indexed_under: Iterable[str]) -> None:
+        self._added.add(logged, indexed_under)
 
     def find(
-        self, label: str, *, newest: int | None = None, before: int | None = None
+        self, index_key: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        entries = list(self._history.find(label, newest=newest, before=before))
-        entries += self._added.find(label, before=before)
+        entries = list(self._history.find(index_key, newest=newest, before=before))
+        entries += self._added.find(index_key, before=before)
         if newest is None:
             return entries
         return entries[max(0, len(entries) - newest) :]

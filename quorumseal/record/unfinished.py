@@ -27,7 +27,7 @@ def find_unfinished_versions(state: LogState, history: LogHistory, *, at: dateti
     """Return pairs of a product and a version. The caller adds those for which it has ``UnloggedFacts``."""
     requests = [ceremony.request for ceremony in state.open_ceremonies.values()]
     unwitnessed = (index_keys.statement(commit.request) for commit in state.cosignatures.commits)
-    requests += [request_in(history.find(label)[0]) for label in unwitnessed]
+    requests += [request_in(history.find(index_key)[0]) for index_key in unwitnessed]
 
     for product in sorted(products_of(state.policy)):
         requests += _find_emergencies(product, history, at)

@@ -2,7 +2,7 @@
 """The interface through which the rules read and store log entries, and an in-memory implementation.
 
 The coordinator's database and an agent's replica both implement this interface. A store contains no rules. It
-saves entries by position, and looks them up by the labels that it was given (see ``index_keys``).
+saves entries by position, and looks them up by the index keys that it was given (see ``index_keys``).
 """
 
 from bisect import bisect_left
@@ -67,22 +67,22 @@ class LogHistory(Protocol):
     """Read-only access to the entries that have been stored so far."""
 
     def find(
-        self, label: str, *, newest: int | None = None, before: int | None = None
+        self, index_key: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        """Return the entries that have a label, oldest first.
+        """Return the entries that have an index key, oldest first.
 
         Args:
-            label: An index key from ``quorumseal.replay.index_keys``.
+            index_key: An index key from ``quorumseal.replay.index_keys``.
             newest: If given, return at most this many entries, taken from the end of the matches.
             before: If given, consider only entries whose position is lower than this.
         """
 
 
 def find_backward(
-    history: LogHistory, label: str, *, after: int = -1, before: int | None = None
+    history: LogHistory, index_key: str, *, after: int = -1, before: int | None = None
 ) -> Iterator[StoredEntry]:
-    """Yield the entries that have a label and lie between two positions, newest first, reading on demand."""
-    while entries := history.find(label, newest=1, before=before):
+    """Lazily yield the entries that have an index key and lie between two positions, newest first."""
+    while entries := history.find(index_key, newest=1, before=before):
         stored = entries[0]
         if stored.position <= after:
             return
@@ -93,7 +93,7 @@ def find_backward(
 class LogStore(LogHistory, Protocol):
     """A ``LogHistory`` that also accepts new entries. ``find`` must see an added entry immediately."""
 
-    def add(self, logged: StoredEntry, labels: Iterable[str]) -> None: ...
+    def add(self, logged: StoredEntry, indexed_under: Iterable[str]) -> None: ...
 
 
 class MemoryStore:
@@ -101,17 +101,17 @@ class MemoryStore:
 
     def __init__(self) -> None:
         self.entries: list[StoredEntry] = []
-        self._by_label: dict[str, list[StoredEntry]] = defaultdict(list)
+        self._by_index_key: dict[str, list[StoredEntry]] = defaultdict(list)
 
-    def add(self, logged: StoredEntry, labels: Iterable[str]) -> None:
+    def add(self, logged: StoredEntry, indexed_under: Iterable[str]) -> None:
         self.entries.append(logged)
-        for label in labels:
-            self._by_label[label].append(logged)
+        for index_key in indexed_under:
+            self._by_index_key[index_key].append(logged)
 
     def find(
-        self, label: str, *, newest: int | None = None, before: int | None = None
+        self, index_key: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        entries = self._by_label.get(label, [])
+        entries = self._by_index_key.get(index_key, [])
 
         end = len(entries)
         if before is not None:

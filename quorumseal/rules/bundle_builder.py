@@ -105,8 +105,8 @@ def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEnt
 
     This reads the ceremony backward, to avoid loading the many large statements that precede the commit.
     """
-    label = index_keys.ceremony(commit.entry.ceremony or "")
-    later = list(find_backward(history, label, after=commit.position))
+    index_key = index_keys.ceremony(commit.entry.ceremony or "")
+    later = list(find_backward(history, index_key, after=commit.position))
     return [stored for stored in reversed(later) if stored.entry.ceremony is None]
 
 
@@ -192,5 +192,5 @@ def _build_proofs(
     return tuple(proofs)
 
 
-def _entry_at(history: LogHistory, label: str, position: int) -> StoredEntry:
-    return history.find(label, newest=1, before=position + 1)[0]
+def _entry_at(history: LogHistory, index_key: str, position: int) -> StoredEntry:
+    return history.find(index_key, newest=1, before=position + 1)[0]

@@ -151,6 +151,6 @@ def _is_discredited(attempt: CeremonyState, state: LogState, history: LogHistory
     if keys & state.distrusted:
         return True
 
-    labels = [*map(index_keys.blocked, keys), *map(index_keys.carried_block, keys)]
-    blocks = (block for label in labels for block in history.find(label, newest=1))
+    lookups = [*map(index_keys.blocked, keys), *map(index_keys.carried_block, keys)]
+    blocks = (block for index_key in lookups for block in history.find(index_key, newest=1))
     return any(block.position > attempt.chain[0].position for block in blocks)

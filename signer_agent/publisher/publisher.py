@@ -229,14 +229,14 @@ class _Worker:
             self._position = -1
             self._unfinished = {}
 
-        label = index_keys.released(target.product)
-        has_new_commit = any(commit.position > self._position for commit in history.find(label, newest=1))
+        index_key = index_keys.released(target.product)
+        has_new_commit = any(commit.position > self._position for commit in history.find(index_key, newest=1))
         if not has_new_commit:
             return
 
         revocations = revocations_of(state, history, target.product)
         at = now()
-        newest_first = list(find_backward(history, label, after=self._position))
+        newest_first = list(find_backward(history, index_key, after=self._position))
         for commit in reversed(newest_first):
             request = approved_request(history, commit)
             self._position = commit.position

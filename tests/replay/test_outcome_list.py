@@ -70,8 +70,10 @@ def test_loading_a_state_and_its_revocations_parses_no_inherited_release(
         parsed.append(data)
         return read_entry(data)
 
-    def find_unparsed(store: MemoryStore, label: str, **bounds: int | None) -> list[StoredEntry]:
-        return [StoredEntry(stored.position, stored.data, read) for stored in find(store, label, **bounds)]
+    def find_unparsed(store: MemoryStore, index_key: str, **bounds: int | None) -> list[StoredEntry]:
+        return [
+            StoredEntry(stored.position, stored.data, read) for stored in find(store, index_key, **bounds)
+        ]
 
     monkeypatch.setattr(MemoryStore, "find", find_unparsed)
     monkeypatch.setattr(policy_lookup, "read_entry", read)

@@ -115,9 +115,9 @@ def test_an_approval_short_of_the_quorum_triggers_no_full_tally_and_no_search_of
     asked_for = []
     find = MemoryStore.find
 
-    def noting(store: MemoryStore, label: str, **bounds: int | None) -> Sequence[StoredEntry]:
-        asked_for.append((label.split()[0], bounds))
-        return find(store, label, **bounds)
+    def noting(store: MemoryStore, index_key: str, **bounds: int | None) -> Sequence[StoredEntry]:
+        asked_for.append((index_key.split()[0], bounds))
+        return find(store, index_key, **bounds)
 
     asked = org.submit_request()
     assert org.state.open_ceremonies[asked.digest].opening.value.seats  # This is counted once, on first use.
@@ -125,7 +125,7 @@ def test_an_approval_short_of_the_quorum_triggers_no_full_tally_and_no_search_of
     monkeypatch.delattr(tally, "fill_seats")
     org.approve(asked, "alice")
     # These lookups are the same for every approval and cover the whole log, so the coordinator caches them.
-    assert [label for label, _ in asked_for] == ["vetoes", "released", "revocations", "vetoes"]
+    assert [index_key for index_key, _ in asked_for] == ["vetoes", "released", "revocations", "vetoes"]
     assert all((bounds.get("before") or org.state.size) >= org.state.size - 1 for _, bounds in asked_for)
 
 

@@ -45,8 +45,8 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
     read: list[StoredEntry] = []
     counts: dict[str, int] = {}
 
-    def counting_find(replica: Replica, label: str, **bounds: Any) -> Sequence[StoredEntry]:
-        read.extend(found := find(replica, label, **bounds))
+    def counting_find(replica: Replica, index_key: str, **bounds: Any) -> Sequence[StoredEntry]:
+        read.extend(found := find(replica, index_key, **bounds))
         return found
 
     def measure(name: str, who: str, line: str, *answers: str) -> None:

@@ -78,9 +78,9 @@ def test_startup_reads_no_commit_entries_from_long_before_the_retention_period(
     release(org, "1")
     find = org.store.find
 
-    def counting_find(label: str, **bounds: int | None) -> Sequence[StoredEntry]:
-        found = find(label, **bounds)
-        commits.extend(found if label == index_keys.COMMITS else ())
+    def counting_find(index_key: str, **bounds: int | None) -> Sequence[StoredEntry]:
+        found = find(index_key, **bounds)
+        commits.extend(found if index_key == index_keys.COMMITS else ())
         return found
 
     monkeypatch.setattr(org.store, "find", counting_find)

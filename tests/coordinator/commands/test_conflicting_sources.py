@@ -393,8 +393,8 @@ def end_blocks_in_snapshot(backup: sqlite3.Connection) -> None:
 
 
 def hide_revocation_in_index(backup: sqlite3.Connection) -> None:
-    for label in index_keys.revocations(), index_keys.revocations("widget"):
-        backup.execute("DELETE FROM labels WHERE label = ?", [sha256(label.encode()).digest()])
+    for index_key in index_keys.revocations(), index_keys.revocations("widget"):
+        backup.execute("DELETE FROM labels WHERE label = ?", [sha256(index_key.encode()).digest()])
 
 
 def answer_for_the_witnesses(backup: sqlite3.Connection) -> None:

@@ -43,8 +43,8 @@ def count_reads(org: InMemoryOrg, query: str, expected: list[str]) -> list[int]:
     reads = []
     find = org.store.find
 
-    def counting_find(label: str, **limits: int | None) -> Sequence[StoredEntry]:
-        entries = find(label, **limits)
+    def counting_find(index_key: str, **limits: int | None) -> Sequence[StoredEntry]:
+        entries = find(index_key, **limits)
         reads.append(len(entries))
         return entries
 

@@ -64,8 +64,10 @@ def test_an_ordinary_day_has_no_warnings_and_old_releases_are_not_read_again(
         assert measure(monitor, org)[1] == []
     read: list[StoredEntry] = []
 
-    def find(label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[StoredEntry]:
-        read.extend(found := org.store.find(label, newest=newest, before=before))
+    def find(
+        index_key: str, *, newest: int | None = None, before: int | None = None
+    ) -> Sequence[StoredEntry]:
+        read.extend(found := org.store.find(index_key, newest=newest, before=before))
         return found
 
     monitor.measure(org.state, Mock(find=find), org.now)

@@ -52,11 +52,11 @@ def test_lookups_match_the_in_memory_store_for_written_and_pending_entries(stora
                 store.add(note(position), ["all"] if position % 2 else ["all", odd])
             if position == 4:
                 write(transaction)
-        for label in ("all", odd, "none"):
+        for index_key in ("all", odd, "none"):
             for newest in (None, 0, 1, 4, 99):
                 for before in (None, 0, 3, 6, 99):
-                    found = transaction.find(label, newest=newest, before=before)
-                    assert found == model.find(label, newest=newest, before=before)
+                    found = transaction.find(index_key, newest=newest, before=before)
+                    assert found == model.find(index_key, newest=newest, before=before)
         write(transaction)
     with storage.reading(3) as earlier:
         assert earlier.find("all", before=99) == model.entries[:3]

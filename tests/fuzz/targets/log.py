@@ -115,8 +115,8 @@ def _submit(envelope: Envelope, by: str) -> None:
     """Submit a statement, and check that its signer cannot act for others or approve a request alone."""
     store = copy(_ORG.store)
     store.entries = [*store.entries]
-    store._by_label = copy(store._by_label)
-    store._by_label.update({label: [*found] for label, found in store._by_label.items()})
+    store._by_index_key = copy(store._by_index_key)
+    store._by_index_key.update({index_key: [*found] for index_key, found in store._by_index_key.items()})
     state_machine = CoordinatorStateMachine(_ORG.state, store, at=_ORG.now)
     statement = state_machine.submit(envelope)
     assert state_machine.state is not None

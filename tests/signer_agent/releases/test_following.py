@@ -42,8 +42,8 @@ def test_list_and_approve_read_no_more_entries_as_the_log_grows(
     find = Replica.find
     offices = (people.org, branch_of(people.org))
 
-    def counting(replica: Replica, label: str, **limits: int | None) -> object:
-        found = find(replica, label, **limits)
+    def counting(replica: Replica, index_key: str, **limits: int | None) -> object:
+        found = find(replica, index_key, **limits)
         counts[-1] += len(found)
         return found
 
