@@ -109,8 +109,9 @@ class ReleaseEvents:
         if key is None or key != threshold_keys_of(self._ceremony.policy).get(product):
             return False
 
-        is_recent = self._record.as_of < self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_SIGNATURES
-        return is_recent and self._record.verdict.validity is Validity.GOOD
+        if self._record.verdict.validity is not Validity.GOOD:
+            return False
+        return self._record.as_of < self._ceremony.committed_at + MAX_WAIT_FOR_SIGNATURES
 
     def _find_signing_time(self) -> datetime | None:
         export = self._export
@@ -165,7 +166,7 @@ class ReleaseEvents:
 
     @property
     def _witness_overdue_at(self) -> datetime:
-        return self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS
+        return self._ceremony.committed_at + MAX_WAIT_FOR_WITNESS
 
     def _status_notice(
         self, kind: str, subject: str, *more: str, at: datetime, line: str = ""
@@ -233,7 +234,7 @@ class ReleaseEvents:
 
     def _find_stop_time(self) -> datetime:
         """Return when the release became invalid, which a policy or a related revocation can cause."""
-        times = [self._ceremony.chain[-1].entry.at]
+        times = [self._ceremony.committed_at]
         if self._record.verdict.validity is Validity.REVOKED_KEY:
             times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
         elif self._main.action.releases:
@@ -259,7 +260,7 @@ class ReleaseEvents:
         is_in_doubt = has_unfinished_stop(self._ceremony.request, self._state, self._history, at=record.as_of)
         is_undisputed = not is_in_doubt and not record.late_vetoers
 
-        approved_at = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
+        approved_at = max([self._ceremony.committed_at, *self._ceremony.witnessed.values()])
         announced_at = approved_at + MIN_APPROVED_TIME
         last_hold_end = max(self._hold_ends(), default=approved_at)
 
@@ -402,7 +403,7 @@ class ReleaseEvents:
 
         for step in self._steps(PendingAction.REPORT):
             ceremony = self._ceremonies[step.request or ""]
-            start = ceremony.chain[-1].entry.at
+            start = ceremony.committed_at
             end = start + settings.report_within
 
             due = Notification(

@@ -42,7 +42,7 @@ _REPORT_REFUSALS_FOR: Final = timedelta(days=7)
 
 def is_recent(release: CeremonyState, *, at: datetime) -> bool:
     """Return whether a refusal to sign a release is a failure. A new key meets many old releases."""
-    return at < release.chain[-1].entry.at + _REPORT_REFUSALS_FOR
+    return at < release.committed_at + _REPORT_REFUSALS_FOR
 
 
 class ReleaseExporter:

@@ -191,7 +191,7 @@ class ProgressMonitor:
             if not reasons or at > ceremony.request.signed_at + MAX_REQUEST_AGE:
                 self._awaited.remove(digest)
             elif reasons.difference(_INTENDED):
-                undelivered[ceremony.release] = ceremony.chain[-1].entry.at
+                undelivered[ceremony.release] = ceremony.committed_at
         return undelivered
 
     def _examine_deliveries(

@@ -37,7 +37,7 @@ class Release(Frozen, kw_only=False):
 
     @property
     def approved_at(self) -> datetime:
-        return self.ceremony.chain[-1].entry.at
+        return self.ceremony.committed_at
 
 
 class ReleaseReader:

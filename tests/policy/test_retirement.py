@@ -215,7 +215,7 @@ def test_the_coordinator_cannot_propose_to_retire_anything() -> None:
 def test_a_later_theft_names_the_right_releases_although_the_log_has_gaps() -> None:
     org = org_with_old_releases()
     retire(org, "widget@1")
-    early = org.ceremony_state_of(first_request(org, "1")).chain[-1].entry.at
+    early = org.ceremony_state_of(first_request(org, "1")).committed_at
     proposal = draft_edit(org, revoke=names("rita"), since=early - DAY)
     assert review_change(proposal, context_of(org), at=org.now).invalidated == ("widget@1", "widget@5")
     review = review_change(draft_edit(org, revoke=names("rita"), since=CUTOFF), context_of(org), at=org.now)
