@@ -36,8 +36,8 @@ def findings_from_earlier_approval(agent: Agent, request: Request) -> Iterator[F
         risk = "If that key was stolen, the release may be the attacker's"
         yield unchecked("invalidated-before", f"{origin}, depended on a revoked key. {risk}")
     else:
-        was_emergency = last.request.action is Action.BREAK_GLASS
-        if was_emergency or not is_outdated_for_release_key(last, agent.state.policy):
+        was_break_glass = last.request.action is Action.BREAK_GLASS
+        if was_break_glass or not is_outdated_for_release_key(last, agent.state.policy):
             return
 
     # A machine checks every request in the same way, so it cannot mistake one for a formality.
