@@ -154,6 +154,7 @@ nav:
       - docs/explanation/performance.md
   - Project:
       - ARCHITECTURE.md
+      - docs/project/code-glossary.md
       - CONTRIBUTING.md
       - docs/project/writing.md
       - SECURITY.md
