@@ -64,67 +64,77 @@ nav:
       - docs/tutorials/demo.md
       - docs/tutorials/production.md
       - docs/tutorials/first-release.md
-      - docs/tutorials/publish-from-ci.md
-      - docs/tutorials/threshold-signature.md
-  - How-to guides:
-      - Release:
+  - Core guides:
+      - Request and approve:
           - docs/how-to/request.md
-          - docs/how-to/evidence.md
-          - docs/how-to/sbom.md
-          - docs/how-to/images.md
-      - Approve:
           - docs/how-to/approve.md
-          - docs/how-to/approve-on-phone.md
-          - docs/how-to/approve-offline.md
-          - docs/how-to/signing-keys.md
-          - docs/how-to/run-agent.md
-          - docs/how-to/rebuild.md
       - Verify:
           - docs/how-to/verify.md
           - docs/how-to/check-revocations.md
-          - docs/how-to/verify-before-deploy.md
-          - docs/how-to/verify-with-other-tools.md
-          - docs/how-to/enforce-on-kubernetes.md
       - Respond to an incident:
           - docs/how-to/break-glass.md
           - docs/how-to/revoke.md
           - docs/how-to/stolen-key.md
           - docs/how-to/lost-coordinator.md
           - docs/how-to/troubleshooting.md
-      - Manage an organization:
+      - Change the team:
           - docs/how-to/create-organization.md
           - docs/how-to/signers.md
           - docs/how-to/change-policy.md
-          - docs/how-to/offline-keys.md
-          - docs/how-to/post-quantum.md
-          - docs/how-to/retire-releases.md
-      - Integrate with CI and registries:
-          - docs/how-to/ci.md
+          - docs/how-to/signing-keys.md
+      - Operate:
+          - docs/how-to/deploy.md
+          - docs/how-to/operations.md
+          - docs/how-to/backup.md
+          - docs/how-to/notifications.md
+          - docs/how-to/dashboard.md
+          - docs/how-to/run-agent.md
+          - docs/how-to/coordinator-keys.md
+      - Audit:
+          - docs/how-to/audit.md
+  - Optional features:
+      - If users install from a registry:
           - docs/how-to/publisher.md
           - docs/how-to/publish-targets.md
           - docs/how-to/github-releases.md
-          - docs/how-to/harbor.md
           - docs/how-to/monitor.md
+          - docs/reference/monitor.md
+      - If CI builds or deploys releases:
+          - docs/tutorials/publish-from-ci.md
+          - docs/how-to/ci.md
+          - docs/how-to/verify-before-deploy.md
+      - If you need more than a human review:
+          - docs/how-to/evidence.md
+          - docs/how-to/sbom.md
+          - docs/how-to/rebuild.md
           - docs/how-to/grpc-api.md
-      - Sign for other tools:
+      - If users verify with other tools:
+          - docs/explanation/single-signature-tools.md
           - docs/how-to/release-key.md
-          - docs/how-to/kms.md
-          - docs/how-to/threshold-key.md
+          - docs/how-to/verify-with-other-tools.md
           - docs/how-to/platform-signing.md
-      - Operate the coordinator:
-          - docs/how-to/deploy.md
-          - docs/how-to/kubernetes.md
-          - docs/how-to/operations.md
-          - docs/how-to/backup.md
-          - docs/how-to/high-availability.md
-          - docs/how-to/coordinator-keys.md
-          - docs/how-to/artifact-storage.md
+      - If no single computer may hold the release key:
+          - docs/explanation/threshold-keys.md
+          - docs/tutorials/threshold-signature.md
+          - docs/how-to/threshold-key.md
+      - If you ship container images:
+          - docs/how-to/images.md
+          - docs/how-to/harbor.md
+          - docs/how-to/enforce-on-kubernetes.md
+      - If approvers are away or offline:
+          - docs/how-to/approve-on-phone.md
+          - docs/how-to/approve-offline.md
+      - If keys need more protection:
+          - docs/how-to/offline-keys.md
+          - docs/how-to/kms.md
+          - docs/how-to/post-quantum.md
+      - If you run a large deployment:
           - docs/how-to/sizing.md
           - docs/how-to/runbooks.md
-          - docs/how-to/notifications.md
-          - docs/how-to/dashboard.md
-      - Audit:
-          - docs/how-to/audit.md
+          - docs/how-to/high-availability.md
+          - docs/how-to/kubernetes.md
+          - docs/how-to/artifact-storage.md
+          - docs/how-to/retire-releases.md
   - Reference:
       - docs/reference/integrations.md
       - docs/reference/cli.md
@@ -136,7 +146,6 @@ nav:
       - docs/reference/findings.md
       - docs/reference/audit-queries.md
       - docs/reference/events-and-metrics.md
-      - docs/reference/monitor.md
       - docs/reference/api.md
       - docs/reference/statements.md
       - docs/reference/specification.md
@@ -146,8 +155,6 @@ nav:
       - docs/explanation/how-it-works.md
       - docs/explanation/lifecycle.md
       - docs/explanation/witnesses.md
-      - docs/explanation/single-signature-tools.md
-      - docs/explanation/threshold-keys.md
       - docs/explanation/threat-model.md
       - docs/explanation/limitations.md
       - docs/explanation/alternatives.md

@@ -29,7 +29,8 @@ _CODE_OR_LINK: Final = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?![a-z]+
 _TITLE: Final = re.compile(r"(?m)^# (.+)")
 _UNSEARCHED: Final = "---\nsearch:\n  exclude: true\n---\n"
 _OVERVIEWS: Final = {
-    "How-to guides": ("docs/how-to/index.md", "Each guide gives the steps for one task."),
+    "Core guides": ("docs/how-to/index.md", "These guides cover the tasks that every team has."),
+    "Optional features": ("docs/how-to/optional.md", "Skip each heading that does not apply to your team."),
     "Reference": ("docs/reference/index.md", "Look up a command, an error code, a setting, or a format."),
     "Explanation": ("docs/explanation/index.md", "Learn how Quorumseal works, and what its limits are."),
 }
