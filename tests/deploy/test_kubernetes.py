@@ -188,7 +188,7 @@ def restore_after_losing_a_pod_during_a_read(acme: HelmRelease) -> None:
         acme.wait_for_rows(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'locker'"
         )
-        acme.run(read_commands("backup.md", "1. The operator stops"))
+        acme.run(read_commands("kubernetes.md", "Back up and restore"))
         acme.wait_for_rows(f"{reads} AND granted AND state_change < now() - interval '10 s'")
         restore(acme)
     # The guide uses Helm instead of kubectl scale if the values have changed.
