@@ -81,7 +81,6 @@ nav:
           - docs/how-to/create-organization.md
           - docs/how-to/signers.md
           - docs/how-to/change-policy.md
-          - docs/how-to/signing-keys.md
       - Operate:
           - docs/how-to/deploy.md
           - docs/how-to/operations.md
@@ -125,6 +124,7 @@ nav:
           - docs/how-to/approve-on-phone.md
           - docs/how-to/approve-offline.md
       - If keys need more protection:
+          - docs/how-to/signing-keys.md
           - docs/how-to/offline-keys.md
           - docs/how-to/kms.md
           - docs/how-to/post-quantum.md
