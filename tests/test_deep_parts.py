@@ -68,6 +68,14 @@ def test_the_contributing_guide_describes_every_part() -> None:
     assert [part for part in PARTS if f"\n| `{part}` |" not in guide] == []
 
 
+def test_the_weekly_workflow_either_runs_each_part_or_names_it_in_a_comment() -> None:
+    workflow = (ROOT / ".github/workflows/deep.yml").read_text()
+    (matrix,) = re.findall(r"part: \[(.*)\]", workflow)
+    omitted = re.findall(r"`([a-z-]+)`", workflow)
+
+    assert sorted(matrix.split(", ") + omitted) == sorted(PARTS)
+
+
 @pytest.mark.slow
 def test_the_searches_part_runs_only_unmarked_searches_at_their_deep_size(tmp_path: Path) -> None:
     output = run_deep(tmp_path, EXAMPLE_TESTS, "--part=searches")

@@ -1,4 +1,4 @@
-# Runs each part of the long tests in its own job, weekly or on request. CONTRIBUTING.md describes the parts.
+# Runs parts of the long tests, each in its own job, weekly or on request. CONTRIBUTING.md describes the parts.
 # This workflow has never run at GitHub; it only passes actionlint. After its first green run, delete this line.
 name: deep
 on:
@@ -13,8 +13,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # `alerts`, `compose`, `signing-tools`, and `systemd` are missing. They need namespaces, which a container forbids by default.
-        part: [act, benchmarks, firefox, guides, installs, kubernetes, liveness, model, npm, recovery, registries, searches, site, vet, wine]
+        # The other parts cannot run in this unprivileged container. `alerts` and `signing-tools` need user namespaces.
+        # `compose`, `kubernetes`, and `systemd` need cgroup v1, and a root user who may create namespaces and cgroups.
+        part: [act, benchmarks, firefox, guides, installs, liveness, model, npm, recovery, registries, searches, site, vet, wine]
     runs-on: ubuntu-latest
     container:
       image: python:3.11-bookworm # .ci/run installs Debian 12 packages as root.
