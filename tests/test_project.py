@@ -99,7 +99,7 @@ def test_the_npm_packages_for_tests_are_pinned_with_hashes_and_name_no_registry(
     assert all(pin["version"] and pin["integrity"].startswith("sha512-") for pin in pins)
 
 
-def test_the_package_go_verifier_chart_readme_and_changelog_have_the_same_version() -> None:
+def test_the_package_go_verifier_chart_and_readme_have_the_same_version() -> None:
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     assert quorumseal.__version__ == version
     assert f'programVersion = "{version}"' in (ROOT / "verifier_go/internal/command/options.go").read_text()
@@ -108,7 +108,14 @@ def test_the_package_go_verifier_chart_readme_and_changelog_have_the_same_versio
         f'\nversion: {version.replace("rc", "-rc.")}\nappVersion: "{version}"\n' in chart
     )  # Helm needs SemVer.
     assert f"The current version is {version}," in (ROOT / "README.md").read_text()
-    assert re.findall(r"(?m)^## ([^\s,]+)", (ROOT / "CHANGELOG.md").read_text())[0] == version
+
+
+def test_the_changelog_starts_with_this_version_and_has_no_entry_for_a_release_candidate() -> None:
+    final_version = quorumseal.__version__.partition("rc")[0]
+    entries = re.findall(r"(?m)^## ([^\s,]+)", (ROOT / "CHANGELOG.md").read_text())
+
+    assert entries[0] == final_version
+    assert [entry for entry in entries if "rc" in entry] == []
 
 
 def relative_links(document: Path) -> list[str]:
