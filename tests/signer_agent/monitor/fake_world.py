@@ -10,7 +10,7 @@ from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from fnmatch import fnmatchcase
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Final, NamedTuple, cast
@@ -29,6 +29,7 @@ from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import Target
 from quorumseal.statements.shipped_list import Label, ShippedList, write_shipped
 from signer_agent.context import AgentContext
+from signer_agent.inspection.child_process import run_worker
 from signer_agent.monitor.check import Report, open_monitor
 from signer_agent.monitor.findings import Status
 from tests.harness.documents import MINUTE, subject
@@ -49,6 +50,11 @@ _FILES: Final = {
     "oci": "widget",
 }
 _STAGING: Final = "ci.acme.example/widget"
+_run_worker_once: Final = lru_cache(maxsize=256)(run_worker)
+"""Remembers the real worker's answers by their exact input, because most tests serve the same few tarballs.
+
+Failures are not remembered. A test that changes the worker's environment must not use ``world``.
+"""
 
 
 class Page(NamedTuple):
@@ -214,6 +220,7 @@ class MonitorHarness:
         patch.delenv("QUORUMSEAL_HOME", raising=False)
         patch.setattr("signer_agent.monitor.check.datetime", SimpleNamespace(now=lambda _: self.org.now))
         patch.setattr("signer_agent.monitor.command.open_agent_context", lambda _: nullcontext(self))
+        patch.setattr("signer_agent.monitor.npm.run_worker", _run_worker_once)
 
     def stored_log(self) -> tuple[LogState, LogHistory]:
         return self.org.state, self.org.store
