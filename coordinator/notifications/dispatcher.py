@@ -134,6 +134,7 @@ class ChannelDispatcher:
         self._settings = settings
         self._name = name
         self._combines = settings.channels[name].combines_messages
+        self._is_repeated_pass = False
         self._next_check: dict[str, datetime] = {}
         self._retry_delays: dict[str, timedelta] = {}
 
@@ -221,7 +222,14 @@ class ChannelDispatcher:
             # Whatever caused these messages may also have given their recipients a duty.
             if all(topic.name != _DUTIES for topic in topics):
                 topics.append(self._read_topic(_DUTIES, cursor.since))
+
+            # A topic may have seen an entry that has yet to make other topics due. The pass is then repeated,
+            # but only once, so that a member who keeps writing cannot hold back an alert.
+            if not self._is_repeated_pass and self._context.entries(cursor.position, wait_seconds=0):
+                self._is_repeated_pass = True
+                return set(), [topic.name for topic in topics] + due
             self._send(_group_by_recipient(topics))
+        self._is_repeated_pass = False
 
         finished = set()
         for topic in topics:

@@ -172,8 +172,7 @@ def say_goodbye_to_carol(month: Month) -> None:
     assert HOTFIX in proposed.text, "Frank must learn that the hotfix depends on Carol's approval."
     sign_policy(month, proposed, "grace dan bob")
     month.people.remove("carol")
-    # The coordinator usually notices both events at once, but can notice the invalid hotfix a moment later.
-    month.expect_mail({"new policy": month.everyone(), f"Do not use widget {HOTFIX}": month.everyone()})
+    month.expect_mail({f"Do not use widget {HOTFIX}": month.everyone()})
     assert "you are no longer a member" in month.run("carol", "list").text
 
 
