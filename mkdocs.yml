@@ -63,7 +63,6 @@ nav:
   - Tutorials:
       - docs/tutorials/demo.md
       - docs/tutorials/production.md
-      - docs/tutorials/first-release.md
   - Core guides:
       - Request and approve:
           - docs/how-to/request.md
@@ -78,7 +77,6 @@ nav:
           - docs/how-to/lost-coordinator.md
           - docs/how-to/troubleshooting.md
       - Change the team:
-          - docs/how-to/create-organization.md
           - docs/how-to/signers.md
           - docs/how-to/change-policy.md
       - Operate:

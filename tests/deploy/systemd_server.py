@@ -31,10 +31,14 @@ class SystemdServer:
     def __init__(self, lab: Lab, name: str) -> None:
         self._lab = lab
         self._disk = f"/lab/disk/{name}"
-        boot = _BOOT.format(disk=self._disk, name=name, checkout=CHECKOUT, offsite=OFFSITE)
-        lab.daemon(name, f"unshare --mount bash -ec {shlex.quote(boot)}")
-        self._init = lab.wait_for(
-            f"cat /var/log/{name}.log >&2; pgrep --parent $(cat {self._disk}/pid) --exact systemd"
+        self._name = name
+        self._boot()
+
+    def _boot(self) -> None:
+        boot = _BOOT.format(disk=self._disk, name=self._name, checkout=CHECKOUT, offsite=OFFSITE)
+        self._lab.daemon(self._name, f"unshare --mount bash -ec {shlex.quote(boot)}")
+        self._init = self._lab.wait_for(
+            f"cat /var/log/{self._name}.log >&2; pgrep --parent $(cat {self._disk}/pid) --exact systemd"
         ).split()[-1]
         self.wait_for("systemctl is-active multi-user.target")
 
@@ -45,6 +49,16 @@ class SystemdServer:
     def wait_for(self, script: str) -> str:
         """Repeat a script until it succeeds, and return its last output."""
         return self._lab.wait_for(self._enter(script))
+
+    def write(self, path: str, text: str) -> None:
+        """Save a text file as root."""
+        self.run(f"printf %s {shlex.quote(text)} >{path}")
+
+    def reboot(self) -> None:
+        """Shut the server down in an orderly way, and boot it again from the same disk."""
+        self._lab.run(f"kill -s RTMIN+4 {self._init}")
+        self._lab.wait_for(f"test ! -e /proc/$(cat {self._disk}/pid)")
+        self._boot()
 
     def destroy(self) -> None:
         """Kill all of the server's processes at once, and delete its disk."""

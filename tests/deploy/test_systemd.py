@@ -14,8 +14,8 @@ import pytest
 
 from tests.deploy.lab import HOST, Lab, open_lab
 from tests.deploy.lab.signers import SIGNERS, TEAM, Signers
+from tests.deploy.systemd_guides import CADDY_AUTHORITY, PRODUCTION, block, command, find, start_services
 from tests.deploy.systemd_server import OFFSITE, SystemdServer
-from tests.docs.guide import DOCS, read_examples
 
 pytestmark = [pytest.mark.deep("systemd"), pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -28,50 +28,25 @@ PUBLISHER_HOME: Final = "/var/lib/private/quorumseal-agent/publisher"
 LATER_VERSION: Final = "1.0.99"
 
 
-def block(page: str, text: str) -> str:
-    """Return the page's first code block that contains the text."""
-    blocks = re.findall(r"(?ms)^ *```\w+\n(.*?)^ *```", (DOCS / page).read_text())
-    return str(next(block for block in blocks if text in block)).replace("releases.acme.example", HOST)
-
-
-def command(page: str, beginning: str) -> str:
-    """Return the page's first command that starts with these words."""
-    commands = (example.command for example in read_examples((DOCS / page).read_text()))
-    return next(command for command in commands if command.startswith(beginning))
-
-
-def find(pattern: str, output: str) -> str:
-    return str(re.findall(pattern, output)[0])
-
-
 class Deployment:
-    """An organization that was installed by following the deployment guide."""
+    """A team of three, whose servers were installed as in the production guide."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self.signers = Signers(lab)
         self.server = SystemdServer(lab, "coordinator")
         self.agents = SystemdServer(lab, "agents")
-        installation = block(DEPLOY, "python3 -m venv")
-        self.server.run(installation)
-        self.agents.run("\n".join(installation.splitlines()[:3]).replace("coordinator.txt", "programs.txt"))
-        self.agents.run(block(DEPLOY, "install deploy/systemd/as-agent"))
+        self.server.run(block(PRODUCTION, "requirements/coordinator.txt"))
+        self.agents.run(block(PRODUCTION, "requirements/programs.txt").replace("'.[pypi]'", "."))
         lab.install_client()
-        invitations = self.server.run(block(DEPLOY, "as-coordinator quorumseal coordinator init"))
-        self.start_services()
+        invitations = self.operate(
+            "quorumseal coordinator init acme --product widget "
+            "--signer alice=engineering --signer bob=security --signer carol=release "
+            f"--url https://{HOST} --publish-to /srv/quorumseal --metrics 127.0.0.1:7444"
+        )
+        start_services(self.server)
         self.signers.join(invitations)
         self.signers.run("alice", "policy show --trust trust.json")
-
-    def start_services(self) -> None:
-        """Start the coordinator, its timer, and Caddy. The lab's Caddy has no unit of its own."""
-        self.server.run(block(DEPLOY, "enable --now quorumseal-coordinator"))
-        self.server.run("install /lab/tools/bin/caddy /usr/bin/")
-        self.server.run(block(DEPLOY, "enable --now quorumseal-bundles"))
-        self.server.run(f"""
-            hash=$(openssl rand -hex 16 | caddy hash-password --bcrypt-cost 4)
-            systemd-run --unit caddy -E HOME=/root -E HOST={HOST} -E PASSWORD_HASH="$hash" \
-                /lab/tools/bin/caddy run --config "$PWD/deploy/container/Caddyfile"
-        """)
 
     def operate(self, line: str) -> str:
         """Run a command in the coordinator's sandbox."""
@@ -166,7 +141,7 @@ def back_up_twice(acme: Deployment) -> None:
 
 def restore_on_a_new_server(acme: Deployment) -> None:
     acme.server = SystemdServer(acme.lab, "replacement")
-    acme.server.run(block(DEPLOY, "python3 -m venv"))
+    acme.server.run(block(PRODUCTION, "requirements/coordinator.txt"))
     acme.signers.run("carol", command(BACKUP, "quorumseal fetch --log").removeprefix("quorumseal "))
     acme.lab.run(f"cp {TEAM}/carol.transfer {OFFSITE}/1.1/status.json {OFFSITE}/backups")
     # The publisher acted last, because it logged a receipt after Carol's approval.
@@ -175,7 +150,7 @@ def restore_on_a_new_server(acme: Deployment) -> None:
     acme.server.run(f"cp -r {OFFSITE}/saved-keys ~; cp -r {OFFSITE}/backups ~/restore")
     acme.server.run(block(BACKUP, "<~/saved-keys/keys.tar"))
     acme.server.run(block(BACKUP, "restore restore/*"))
-    acme.start_services()
+    start_services(acme.server)
     for name in SIGNERS:
         acme.signers.run(name, "list")
     acme.check_health()
@@ -185,7 +160,9 @@ def upgrade(acme: Deployment) -> None:
     acme.lab.change_version(LATER_VERSION)
     acme.server.run("systemctl stop quorumseal-coordinator")
     acme.server.run("quorumseal-backup")
-    acme.server.run("\n".join(re.findall(r".*pip install.*", block(DEPLOY, "python3 -m venv"))))
+    acme.server.run(
+        "\n".join(re.findall(r".*pip install.*", block(PRODUCTION, "requirements/coordinator.txt")))
+    )
     acme.server.run("systemctl start quorumseal-coordinator")
     assert LATER_VERSION in acme.operate("quorumseal --version")
     acme.check_health()
@@ -197,7 +174,7 @@ def test_published_links_reveal_no_file_of_the_web_server_or_the_coordinator(acm
     acme.lab.wait_for(f"{download}/file | grep public")
 
     acme.operate("ln -s / /srv/quorumseal/link")
-    caddy_key = "/root/.local/share/caddy/pki/authorities/local/root.key"
+    caddy_key = f"{CADDY_AUTHORITY}/root.key"
     for secret in (caddy_key, "/var/lib/quorumseal/tls.key", "/etc/world-readable"):
         acme.server.run(f"test -s {secret}")
         assert acme.lab.run(f"{download}/link{secret}") == ""

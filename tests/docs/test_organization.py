@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the first tutorial, and the guides about an organization's policy, signers, and keys."""
+"""Runs a first release, and the guides about an organization's policy, signers, and keys."""
 
 import re
 import signal
@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from tests.docs.concepts import CONCEPTS, find_other_concepts
-from tests.docs.guide import DOCS, Example, Guide, RunningExample, read_examples
+from tests.docs.concepts import find_other_concepts
+from tests.docs.guide import Guide
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
@@ -20,65 +20,30 @@ def invitations_in(output: str) -> dict[str, str]:
     return {name: line for line, name in re.findall(r"((\w+)@acme@\S+)", output)}
 
 
-def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> None:
-    guide = Guide("tutorials/first-release.md", team)
-    invited = invitations_in(
-        guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address}")
-    )
+def test_the_screens_of_a_first_release_with_the_defaults_use_only_basic_concepts(team: ProcessOrg) -> None:
+    signers = "--signer alice=engineering --signer bob=security --signer carol=release"
+    created = team.run(OPERATOR, f"coordinator init acme --product widget {signers} --address {team.address}")
     team.serve()
-    # The page shows Bob's single command in three steps, and says in prose that he types "yes".
-    page = re.sub(r"(?s)```\n\nBob leaves.*?```text\n", "[...]\n", guide.text)
-    page = re.sub(r"(?s) cancel:\n```.*?```text\n", " cancel: yes\n[...]\n", page, count=1)
-    [shown] = (example.output for example in read_examples(page) if "quorumseal join" in example.command)
-    shown = shown.replace("bob@acme@...", invited["bob"])
-    bob = RunningExample(team, "bob", Example(f"quorumseal join {PLAIN}", shown))
-    eventually(lambda: "Waiting for" in bob.printed or bob.process.poll() is not None)
-    team.join_initial_signers({name: invited[name] for name in ("alice", "carol")})
-    joined = bob.finish()
+    joined = team.join_initial_signers(invitations_in(created.out))
+    for name in joined:
+        (team.computer(name) / "widget-1.0.txt").write_text("hello\n")
+    trust = team.computer("keys") / "trust.json"
+    verify = f"verify widget-1.0.txt --trust {trust} --product widget --version 1.0"
 
-    guide.run("alice", "echo hello")
+    results = [created, joined["bob"]]
+    results.append(team.confirm("alice", "request widget@1.0 widget-1.0.txt"))
+    results.append(team.run("bob", "list"))
     for name in "bob", "carol":
-        team.copy_to(name, team.computer("alice") / "widget-1.0.txt")
-    guide.run("alice", "quorumseal request")
-    guide.run("bob", "quorumseal list")
-    guide.run("bob", "quorumseal approve")
-    guide.run("carol", "quorumseal approve")
-    for command in "quorumseal fetch", "mkdir", "cp":
-        guide.run("alice", command)
-    team.environment["HOME"] = str(team.computer("alice"))
-    guide.run("alice/download", "quorumseal policy show")
-    guide.run("alice/download", "quorumseal verify")
-    guide.run("alice/download", "echo x")
-    guide.run("alice/download", "quorumseal verify", exit_code=3)
-    guide.check_all_ran("quorumseal coordinator run", "quorumseal join")  # Both ran above.
-    screens = " ".join([joined, *guide.printed])
+        results.append(team.confirm(name, "approve widget@1.0 widget-1.0.txt"))
+    for line in "fetch widget@1.0", f"policy show --trust {trust}", verify:
+        results.append(team.run("alice", line))
+    (team.computer("alice") / "widget-1.0.txt").write_text("modified\n")
+    results.append(team.run("alice", verify, exit_code=3))
+
+    screens = " ".join(result.text for result in results)
     assert "Approve widget 1.0" in screens
     assert find_other_concepts(screens) == set()
-
-
-def test_the_first_tutorial_introduces_fifteen_concepts_and_no_others() -> None:
-    page = (DOCS / "tutorials/first-release.md").read_text().partition("## Next steps")[0]
-    assert {term.lower().removesuffix("s") for term in re.findall(r"(?<!\*)\*([\w -]+)\*(?!\*)", page)} == {
-        concept.removesuffix("s") for concept in CONCEPTS
-    }
-    assert len(CONCEPTS) == 15
-    assert find_other_concepts(page) == set()
-    assert find_other_concepts(f"{page} Witnesses cosign the log.") == {"witness", "log"}
-
-
-def test_an_organization_is_created_from_a_policy_file(team: ProcessOrg) -> None:
-    guide = Guide("how-to/create-organization.md", team)
-    (team.computer(OPERATOR) / "policy.toml").write_text(guide.block("toml"))
-    invited = invitations_in(
-        guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address}")
-    )
-    team.serve()
-    guide.values["INVITATION"] = invited.pop("alice")
-    alice = guide.start("alice", "quorumseal join", add=PLAIN)
-    team.join_initial_signers(invited)
-    alice.finish()
-    guide.run("alice", "quorumseal policy show")
-    guide.check_all_ran("quorumseal coordinator run")  # The harness started the coordinator.
+    assert find_other_concepts(f"{screens} Witnesses cosign the log.") == {"witness", "log"}
 
 
 def test_init_warns_about_a_role_that_no_rule_can_require(team: ProcessOrg) -> None:

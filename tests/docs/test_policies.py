@@ -40,7 +40,7 @@ POLICIES = collect_policies()
 
 def test_policies_are_found_in_the_readme_the_guides_and_the_examples() -> None:
     assert "README.md:1" in POLICIES
-    assert "docs/how-to/create-organization.md:1" in POLICIES
+    assert "docs/tutorials/production.md:1" in POLICIES
     assert "docs/examples/releasing/policy.toml:1" in POLICIES
 
 

@@ -23,7 +23,7 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not CHROMIUM, reason="the site was not seen in a browser, for lack of chromium"),
 ]
-REPRESENTATIVE_PAGES = ("index.html", "docs/how-to/index.html", "docs/tutorials/first-release.html")
+REPRESENTATIVE_PAGES = ("index.html", "docs/how-to/index.html", "docs/tutorials/production.html")
 BATCHES = 16
 """The pages are checked in batches, because one test for all pages would exceed the time limit of a test."""
 LAYOUT_PROBLEMS = """() => {
