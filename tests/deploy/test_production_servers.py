@@ -64,7 +64,7 @@ def create_coordinator(server: SystemdServer) -> str:
 
 def join_and_start_publisher(publisher: SystemdServer, signers: Signers, invitations: str) -> None:
     """Install the publisher, and follow steps 6 and 7."""
-    publisher.run(block(PRODUCTION, "requirements/programs.txt"))
+    publisher.run(block(PRODUCTION, "requirements/publisher.txt"))
     join = command(PRODUCTION, "as-agent publisher quorumseal join")
     invitation = find(r"publisher@acme@\S+", invitations)
     publisher.run(f"{join} {invitation} --yes --no-wait")

@@ -37,7 +37,7 @@ class Deployment:
         self.server = SystemdServer(lab, "coordinator")
         self.agents = SystemdServer(lab, "agents")
         self.server.run(block(PRODUCTION, "requirements/coordinator.txt"))
-        self.agents.run(block(PRODUCTION, "requirements/programs.txt").replace("'.[pypi]'", "."))
+        self.agents.run(block(PRODUCTION, "requirements/publisher.txt"))
         lab.install_client()
         invitations = self.operate(
             "quorumseal coordinator init acme --product widget "
