@@ -43,6 +43,8 @@ class ObjectStorage:
         """Let the server accept connections, but never answer."""
         self._process.send_signal(signal.SIGSTOP)
         try:
+            # A thread can still answer until the signal has stopped the whole process.
+            os.waitid(os.P_PID, self._process.pid, os.WSTOPPED)
             yield
         finally:
             self._process.send_signal(signal.SIGCONT)

@@ -91,7 +91,10 @@ def test_show_asks_nothing_if_no_signature_can_be_waiting_or_the_coordinator_is_
 
 
 @WITH_KEY
-def test_fetch_says_once_that_the_signatures_are_missing(people: CliOrg) -> None:
+def test_fetch_says_once_that_the_signatures_are_missing(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.releases.bundle_download.MAX_SIGNING_SECONDS", 0)
     people.org.release()
     people.link.change_published = lambda published: replace(published, signing_delay="")
     assert "not available yet" in people.run("alice", "fetch widget@1.0").text
