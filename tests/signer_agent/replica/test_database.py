@@ -47,6 +47,7 @@ def test_an_unusable_replica_is_refused_and_is_rebuilt_after_it_is_moved_away(
     (spoil, code) = FAULTS[fault]
     spoil(file)
     assert code_of(lambda: agent_factory.synced("dan")) == code
+    assert not list(file.parent.glob("*.backup")), "No migration may have started."
     file.rename(file.with_suffix(".old"))
     assert agent_factory.synced("dan").state == agent_factory.org.state
 

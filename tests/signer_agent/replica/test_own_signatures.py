@@ -152,3 +152,13 @@ def test_a_signature_that_the_coordinator_adds_to_a_policy_is_reported_only_if_i
     screen = people.run("carol", "list").text
     assert f"{SIGNED_ELSEWHERE}: approval of widget 1.0" in screen
     assert screen.count(f"{SIGNED_ELSEWHERE}: policy 2") == warnings
+
+
+def test_a_dismissal_that_cannot_be_saved_fails_and_the_warning_stays(people: CliOrg, record: Path) -> None:
+    approve_elsewhere(people)
+    assert count_warnings(people) == 1
+    shutil.rmtree(record / "known")
+    (record / "known").touch()
+
+    assert people.run("carol", "key dismiss --yes", exit_code=None).code == "home.cannot_write"
+    assert count_warnings(people) == 1
