@@ -134,7 +134,6 @@ class ChannelDispatcher:
         self._settings = settings
         self._name = name
         self._combines = settings.channels[name].combines_messages
-        self._is_repeated_pass = False
         self._next_check: dict[str, datetime] = {}
         self._retry_delays: dict[str, timedelta] = {}
 
@@ -223,13 +222,12 @@ class ChannelDispatcher:
             if all(topic.name != _DUTIES for topic in topics):
                 topics.append(self._read_topic(_DUTIES, cursor.since))
 
-            # A topic may have seen an entry that has yet to make other topics due. The pass is then repeated,
-            # but only once, so that a member who keeps writing cannot hold back an alert.
-            if not self._is_repeated_pass and self._context.entries(cursor.position, wait_seconds=0):
-                self._is_repeated_pass = True
+            # One topic may have seen a new policy that has yet to make the others due, so the pass is
+            # repeated. A policy needs a quorum, so one member cannot use this to hold back an alert.
+            newer = self._context.entries(cursor.position, wait_seconds=0)
+            if any(stored.entry.type is EntryType.POLICY for stored in newer):
                 return set(), [topic.name for topic in topics] + due
             self._send(_group_by_recipient(topics))
-        self._is_repeated_pass = False
 
         finished = set()
         for topic in topics:

@@ -72,7 +72,7 @@ def test_a_refused_part_does_not_stop_the_others(notifier: Notifier, monkeypatch
 def test_a_log_that_is_never_quiet_does_not_hold_back_an_alert(
     notifier: Notifier, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    versions = map(str, range(3, 14))
+    versions = iter("345678")
 
     def keep_writing(start: int, **_: float) -> Sequence[StoredEntry]:
         notifier.org.submit_request(version=next(versions))
@@ -80,22 +80,25 @@ def test_a_log_that_is_never_quiet_does_not_hold_back_an_alert(
 
     monkeypatch.setattr(notifier.host, "entries", keep_writing)
     notifier.dispatcher.work()
-    notifier.dispatcher.work()
 
-    assert notifier.message("dan", "veto").subject.endswith("(and 13 more)")
+    assert notifier.message("dan", "veto").subject.endswith("(and 7 more)")
 
 
-def test_an_entry_that_arrives_during_a_pass_joins_the_same_email(
+def test_a_policy_that_arrives_during_a_pass_causes_one_email(
     notifier: Notifier, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    notifier.dispatch()
+    notifier.org.submit_request(version="3.0")
     read_proposals = notifier.host.proposals
 
     def write_meanwhile() -> object:
         monkeypatch.setattr(notifier.host, "proposals", read_proposals)
-        notifier.org.submit_request(version="3.0")
+        notifier.org.change()
         return read_proposals()
 
     monkeypatch.setattr(notifier.host, "proposals", write_meanwhile)
     notifier.dispatch()
 
-    assert notifier.message("dan").subject.endswith("(and 3 more)")
+    (message,) = (message for message in notifier.inbox.messages if "dan" in message.to)
+    assert "new policy" in repr(message)
+    assert "widget 1.0" in repr(message)
