@@ -213,3 +213,14 @@ def test_warnings_are_repeated_exactly_if_the_first_would_be_out_of_view(
     for headline in ("  ! │ Theirs", "  ! Ours"):
         assert headline in lines[-23:]
         assert lines.count(headline) == copies
+
+
+def test_a_critical_finding_stays_in_view_although_other_warnings_fill_the_screen() -> None:
+    stream = StringIO()
+    screen = Screen(stream, OutputStyle(width=79))
+    critical = replace(warning("worst", "Runs code"), severity=Severity.CRITICAL)
+    draw_own_findings(screen, [critical, *(warning(f"w{number}", "Long. " * 20) for number in range(15))])
+
+    screen.question(["Approve?"])
+
+    assert stream.getvalue().splitlines()[-3:] == ["  ✗ Runs code", "", "Approve?"]
