@@ -494,6 +494,7 @@ def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarn
         assert team.run("dan", joining, exit_code=None).exit != 0
     prometheus.wait_for('sum(quorumseal_call_seconds_count{outcome="refused"}) >= 3')
     run_releases(team, range(15, 29))
+    site.wait_for_delivery("1.28", "delivered")  # The metric below can be from before that approval.
     team.run("alice", f"request widget@1.29 {team.build('1.29')} --yes")
     prometheus.wait_for("quorumseal_undelivered_releases == 0 and quorumseal_open_requests == 1")
 
