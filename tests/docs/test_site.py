@@ -108,6 +108,9 @@ def find_problems(home: Page, paths: Iterable[str]) -> list[str]:
                 page.wait_for_selector(f"body[data-md-color-scheme={palette}]")
                 for width in (390, 1280):
                     page.set_viewport_size({"width": width, "height": 800})
+                    # The theme adapts its sidebar to the new width in a later frame.
+                    for _ in range(3):
+                        page.evaluate("new Promise(requestAnimationFrame)")
                     found = page.evaluate(VIOLATIONS) + page.evaluate(LAYOUT_PROBLEMS)
                     problems += [f"{path} ({width}, {scheme}): {problem}" for problem in found]
     return problems + [f"A page contacts {url}" for url in requests if urlsplit(url).hostname != "127.0.0.1"]
