@@ -315,4 +315,5 @@ def test_a_warning_is_in_view_at_the_prompt_for_an_emergency(people: CliOrg) -> 
     shown = people.refused("carol", APPROVE, "no").out
 
     in_view = shown.splitlines()[-23:]
-    assert in_view[in_view.index("Warnings from above") + 1].startswith("  ✗")
+    end_of_warnings = in_view.index("", in_view.index("Warnings from above"))
+    assert in_view[end_of_warnings - 1].startswith("  ✗")
