@@ -21,7 +21,7 @@ from quorumseal.replay.policy_lookup import policy_with_digest
 from quorumseal.replay.stops import cosigners_of, witness_owner
 from quorumseal.terminal.formatting import names_text
 from signer_agent.agent import Agent
-from signer_agent.releases.confirmations import examine_stops, host_text, newest_stops
+from signer_agent.releases.confirmations import describe_blocked_keys, examine_stops, host_text, newest_stops
 from signer_agent.replica.own_stops import OwnStop, StopKind, find_effect, forget_command, read_stops
 from signer_agent.signing.statements import now
 
@@ -41,7 +41,8 @@ def remind_of_stops(agent: Agent, stops: Sequence[StoredEntry] | None = None) ->
     if warning := _describe_overdue_machines(agent, stops, report.machines):
         return Severity.WARNING, warning
     if report.summary:
-        return Severity.FACT, report.summary
+        causes = describe_blocked_keys(agent, report.people | report.machines)
+        return Severity.FACT, " ".join([report.summary, *causes])
     return None
 
 

@@ -134,6 +134,7 @@ def test_a_blocked_witness_is_named_with_the_reason(people: CliOrg) -> None:
     people.org.submit_request()
     people.org.block("bob", "alice dan")
     assert "! bob's key is blocked, so it confirms nothing" in people.run("carol", VETO).text
+    assert "widget 1.0. bob's key is blocked, so it confirms nothing." in people.run("carol", "list").text
 
 
 def test_a_veto_in_a_finished_log_is_never_shown_as_confirmed(people: CliOrg) -> None:
