@@ -139,6 +139,8 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
         return
 
     requires = quorum_text(rule.quorum).capitalize()
+    if not rule.requester_counts:
+        requires += ", not counting the requester"
     if rule.veto and settings.veto_window:
         requires += f", then up to {duration_text(settings.veto_window)} for vetoes"
     facts = [("Requires", requires)]

@@ -46,6 +46,19 @@ def test_a_requester_who_can_approve_requests_and_approves_with_one_confirmation
     assert people.signers("2.0") == []
 
 
+@pytest.mark.inspected
+@pytest.mark.parametrize("requester_counts", [True, False])
+def test_an_emergencys_screen_says_if_the_requester_does_not_count_and_then_advises_no_diff(
+    people: CliOrg, requester_counts: bool
+) -> None:
+    people.org.change(rules=tuple(replace(old, requester_counts=requester_counts) for old in POLICY.rules))
+
+    text = people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Outage", "yes").text
+
+    assert ("not counting the requester" not in text) is requester_counts
+    assert ("Read the diff." in text) is requester_counts
+
+
 @COUNTS
 @pytest.mark.parametrize("lost", ["Request", "Approval"])
 def test_rerunning_an_interrupted_request_duplicates_no_statement(people: CliOrg, lost: str) -> None:
