@@ -37,7 +37,7 @@ def test_init_with_a_url_sets_the_status_url_and_warns_that_verification_depends
 
 
 def test_init_without_a_url_warns_that_revoked_releases_will_still_verify(team: ProcessOrg) -> None:
-    assert "a release that you revoke will still verify" in team.run(OPERATOR, INIT).text
+    assert "a release that you withdraw will still verify" in team.run(OPERATOR, INIT).text
     assert not {"ci", "dashboard"} & read_toml(team, "coordinator.toml").keys()
 
 

@@ -112,7 +112,7 @@ def test_a_default_policy_takes_five_rows() -> None:
         "can include the requester, within 5 days. Each approver can veto it.",
         "Break-glass": "An emergency release needs any 2 people. It is valid for 3 days, and anyone on the "
         "team can veto it.",
-        "Revocation": "Revoking a bad release needs any 2 people.",
+        "Withdrawal": "Withdrawing a bad release needs any 2 people.",
         "Changes": "This policy can be changed by any 2 of alice, bob, and carol, "
         "even without engineering, release, or security.",
     }
@@ -128,7 +128,7 @@ def test_the_summary_for_twelve_people_names_everyone_and_their_own_defaults_in_
     assert rows["People"].startswith("alice, person2, person5, person8 (engineering); person0, person3,")
     assert "not counting the requester" in rows["Releases"]
     assert "needs 1 approval each from engineering and security." in rows["Break-glass"]
-    assert rows["Revocation"].endswith("1 approval each from engineering, release, and security.")
+    assert rows["Withdrawal"].endswith("1 approval each from engineering, release, and security.")
     assert root is not None
     assert (
         len(render(lambda screen: draw_first_policy(screen, root, proposal.policy, at=START)).splitlines())
@@ -139,7 +139,7 @@ def test_the_summary_for_twelve_people_names_everyone_and_their_own_defaults_in_
 def test_machines_jobs_and_targets_are_always_shown() -> None:
     rows = summary(default_proposal(THREE, PIPELINE))
     assert [label for label, _ in rows] == [
-        *("People", "Machine signer", "Machine signer", "Releases", "Break-glass", "Revocation"),
+        *("People", "Machine signer", "Machine signer", "Releases", "Break-glass", "Withdrawal"),
         *("Target", "CI job", "CI accounts", "Changes"),
     ]
     assert dict(rows)["Target"].endswith(
@@ -180,7 +180,7 @@ def test_a_row_appears_if_it_differs_from_the_default(changes: dict[str, Any], l
 def test_a_missing_rule_is_shown() -> None:
     release, *_ = suggest_policy_config("acme", ["widget"], THREE, PolicySettings()).rules
     rows = dict(summary(default_proposal(THREE, PolicySettings(), rules=(release,))))
-    assert {rows[label] for label in ("Break-glass", "Revocation", "Hold")} == {
+    assert {rows[label] for label in ("Break-glass", "Withdrawal", "Suspension")} == {
         "This is not possible for widget."
     }
 
