@@ -252,9 +252,10 @@ def _escalate(
     review = without_replaced(review, params)
 
     # 2. Ask the user.
-    _present_emergency(context, params, review, plan, options)
     has_objected = regular is not None and context.name in regular.objectors
-    consent = _ask_for_consent(context, review, plan.review, options, has_objected=has_objected)
+    approves = not (options.no_approve or has_objected) and can_approve_as_requester(agent, draft.request)
+    _present_emergency(context, params, review, plan, options, approves=approves)
+    consent = _ask_for_consent(context, review, plan.review, options, approves=approves)
     if not options.yes and not agent.is_air_gapped:
         # In an outage, two people are often at this prompt at once. They must not open two emergencies.
         agent.open_signing_key()
@@ -316,10 +317,16 @@ def _plan_regular(
 
 
 def _present_emergency(
-    context: CommandContext, params: RequestParams, review: Review, plan: _RegularPlan, options: Options
+    context: CommandContext,
+    params: RequestParams,
+    review: Review,
+    plan: _RegularPlan,
+    options: Options,
+    *,
+    approves: bool,
 ) -> None:
     """Draw a new emergency and its consequences, and remember which files the user was shown."""
-    draw_request(context, params, review, _heading(context, params.release, plan.review))
+    draw_request(context, params, review, _heading(context, params.release, plan.review), approves=approves)
     note_files(context, review.request, is_read=not options.yes)
 
     draw_consequences(context, review.request, plan.review)
@@ -330,10 +337,10 @@ def _present_emergency(
 
 
 def _ask_for_consent(
-    context: CommandContext, review: Review, regular: Review | None, options: Options, *, has_objected: bool
+    context: CommandContext, review: Review, regular: Review | None, options: Options, *, approves: bool
 ) -> _Consent:
     """Ask the user to confirm a new emergency, together with any approvals that they can give."""
-    if options.no_approve or has_objected or not can_approve_as_requester(context.agent, review.request):
+    if not approves:
         context.screen.line()
         context.screen.line("Request the emergency release?")
         confirm(yes=options.yes)

@@ -59,6 +59,29 @@ def test_an_emergencys_screen_says_if_the_requester_does_not_count_and_then_advi
     assert ("Read the diff." in text) is requester_counts
 
 
+@pytest.mark.inspected
+@pytest.mark.parametrize("command", ["request", "break-glass"])
+def test_a_requester_who_chooses_not_to_approve_is_not_advised_to_read_a_diff(
+    people: CliOrg, command: str
+) -> None:
+    people.org.change(rules=tuple(replace(old, requester_counts=True) for old in POLICY.rules))
+
+    text = people.run("alice", f"{command} widget@1.0 {ARTIFACT} --reason Outage --no-approve", "yes").text
+
+    assert "does not assess whether the code is safe" in text
+    assert "Read the diff." not in text
+
+
+def test_a_declarer_who_counts_only_for_the_regular_request_is_also_told_whom_to_call(people: CliOrg) -> None:
+    people.org.change(rules=tuple(replace(old, requester_counts=False) for old in POLICY.rules))
+    people.run("bob", f"{START} --yes")
+
+    text = people.run("alice", "break-glass widget@1.0 --reason Outage", "yes").text
+
+    assert "and ask them to run: quorumseal approve widget@1.0" in text
+    assert "To review and approve it: quorumseal approve widget@1.0" in text
+
+
 @COUNTS
 @pytest.mark.parametrize("lost", ["Request", "Approval"])
 def test_rerunning_an_interrupted_request_duplicates_no_statement(people: CliOrg, lost: str) -> None:
