@@ -81,8 +81,14 @@ def no_open_release_error(context: CommandContext, release: ReleaseId) -> UserFa
     elif latest.ending:
         error = context.ended_error(latest, latest.ending)
     else:
-        error = context.unnamed_error(latest, "")
-        error.reason = f"No release of {release} is waiting for approval"
+        # The open request is a hold or a revocation. It may be a decoy, so no command suggests ending it.
+        error = UserFacingError(
+            "usage.arguments",
+            f"No release of {release} is waiting for approval",
+            "To see the release's status, run:",
+            cause="request",
+            command=context.command(f"show {release.argument}"),
+        )
     return _with_open_stops(context, release, error)
 
 
