@@ -264,27 +264,31 @@ def test_a_new_log_key_loses_only_a_bundle_that_could_still_be_witnessed(days: i
 
 
 @pytest.mark.parametrize(
-    ("witnesses", "cosigned", "is_warned"),
+    ("earlier", "witnesses", "cosigned", "is_warned"),
     [
-        ("dan", "alice bob", True),
-        ("alice dan", "", False),
-        ("bob", "alice", True),
-        ("bob", "alice bob", False),
+        ("alice", "dan", "alice bob", True),
+        ("alice", "alice dan", "", False),
+        ("alice", "bob", "alice", True),
+        ("alice", "bob", "alice bob", False),
+        ("alice carol", "alice bob", "alice carol", True),
+        ("alice carol", "alice bob", "alice carol bob", False),
+        ("alice carol", "alice carol dan", "", False),
     ],
 )
-def test_the_review_warns_if_no_earlier_witness_remains(
-    witnesses: str, cosigned: str, is_warned: bool
+def test_the_review_warns_if_fewer_earlier_witnesses_remain_than_the_threshold(
+    earlier: str, witnesses: str, cosigned: str, is_warned: bool
 ) -> None:
     org = org_from_file()
+    threshold = len(earlier.split())
 
     def propose(members: str) -> Proposal:
-        log = replace(org.state.policy.log, witnesses=witnessed_log(members).witnesses)
+        log = replace(org.state.policy.log, witnesses=witnessed_log(members).witnesses, threshold=threshold)
         draft = draft_log_change(org.state, org.store, origin=log.origin, log_key=key("log/2"), at=org.now)
         return with_policy(draft, log=log)
 
-    for members in "alice", "alice bob":
+    for members in earlier, f"{earlier} bob":
         org.change(log=propose(members).policy.log)
     org.cosign_checkpoint(cosigned)
 
     warnings = notice_texts(review(org, propose(witnesses)).warnings)
-    assert any("keeps no earlier witness" in warning for warning in warnings) == is_warned
+    assert any("keeps too few earlier witnesses" in warning for warning in warnings) == is_warned

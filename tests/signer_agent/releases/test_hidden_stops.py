@@ -244,8 +244,28 @@ def test_omitting_a_cosignature_does_not_end_the_wait_of_a_new_witness(people: C
     assert rita.state.witnesses_awaited_by("acme/rita") == {"acme/dan"}
 
 
+@pytest.mark.policy(log=witnessed_log("ci rita"))
+def test_replaying_an_old_cosignature_does_not_end_the_wait_of_a_returning_witness(people: CliOrg) -> None:
+    people.org.change()
+    people.agent_factory.synced("rita")
+    old_cosignature = people.org.store.entries[-1].entry.body
+    people.org.change(log=SERVER)
+    _, hidden = veto_and_fork(people)
+    assert "Confirmed" in people.run("carol", WAIT).text
+
+    hidden.change(log=witnessed_log("ci rita"))
+    hidden.force("note", old_cosignature)
+    people.link.org = hidden
+    size = hidden.state.size
+    rita = people.agent_factory.synced("rita")
+
+    assert hidden.state.size == size
+    assert rita.state.witnesses_awaited_by("acme/rita") == {"acme/ci"}
+
+
 def test_a_forged_hold_in_the_signers_name_does_not_attract_a_cancellation(people: CliOrg) -> None:
     decoy = people.org.force_request("ci", "hold", on_behalf_of="alice")
     result = people.run("alice", "cancel widget@1.0 --reason Leak.", exit_code=None)
     assert "No release of widget 1.0 is waiting for approval." in result.text
+    assert "quorumseal cancel" not in result.text
     assert not people.org.ceremony_state_of(decoy).ending
