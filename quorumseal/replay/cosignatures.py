@@ -6,6 +6,7 @@ A cosignature is counted only if a bundle or status file that includes it would 
 """
 
 from datetime import datetime
+from typing import Final
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
@@ -14,9 +15,11 @@ from quorumseal.kernel.entries import Entry, read_body
 from quorumseal.kernel.log_proofs import load_note_key
 from quorumseal.kernel.policy import LogConfig, Witness
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.log.cosignature import HYBRID_LINES, Cosigner, read_cosignatures
+from quorumseal.proofs.log.cosignature import HYBRID_LINES, WITNESS_HEADER, Cosigner, read_cosignatures
 from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint, split_note
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Origin, Utf8
+
+_CONFIRMATION_HEADER: Final = "quorumseal.dev/confirmation/v1"
 
 
 class CosignatureNote(JsonObject):
@@ -36,17 +39,34 @@ class VerifiedCosignature(Frozen):
     note: bytes
 
 
-def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
-    """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
+def header_for(name: str, log: LogConfig) -> str:
+    """Return the first line of the message that the agent with this name cosigns.
+
+    Only a witness signs the message that verifiers accept. An Ed25519 cosignature does not cover the name, so
+    the coordinator could otherwise relabel a publisher's for a policy in which that publisher is a witness.
+    """
+    if any(witness.name == name for witness in log.witnesses):
+        return WITNESS_HEADER
+    return _CONFIRMATION_HEADER
+
+
+def open_cosignature(entry: Entry, log: LogConfig, cosigners: LogConfig | None = None) -> VerifiedCosignature:
+    """Verify the cosignature in a note entry against the log's key and its list of witnesses.
+
+    Args:
+        cosigners: The result of ``cosigners_of``, to also accept the agents that only confirm stops.
+    """
     note = read_body(entry, CosignatureNote).cosigned
     log_key = load_note_key(log.key)
-    witness = _named_witness(note, log)
+    witness = _named_witness(note, cosigners or log)
     key = load_note_key(witness.key)
     if key is None or log_key is None:
         raise QuorumsealError("cosignature.unlisted")
 
     checkpoint = open_checkpoint(note, log.origin, [log_key])
-    cosignatures = read_cosignatures(note, [Cosigner(witness.name, key)])
+    cosignatures = read_cosignatures(
+        note, [Cosigner(witness.name, key)], header=header_for(witness.name, log)
+    )
     require(bool(cosignatures), "cosignature.unlisted")
 
     return VerifiedCosignature(

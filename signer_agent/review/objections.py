@@ -81,7 +81,7 @@ def no_open_release_error(context: CommandContext, release: ReleaseId) -> UserFa
     elif latest.ending:
         error = context.ended_error(latest, latest.ending)
     else:
-        # The open request is a hold or a revocation. It may be a decoy, so no command suggests ending it.
+        # The open request is a hold or a revocation. It may be a decoy, so the next command only shows it.
         error = UserFacingError(
             "usage.arguments",
             f"No release of {release} is waiting for approval",

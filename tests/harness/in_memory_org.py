@@ -29,6 +29,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
+from quorumseal.replay.cosignatures import header_for
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState, append_entry, outcomes_of
 from quorumseal.replay.log_store import MemoryStore
@@ -295,7 +296,10 @@ class InMemoryOrg:
         """Return the current signed checkpoint with this agent's cosignature, without submitting it."""
         names = {cosigner.name for cosigner in cosigners_of(self.state.policy).witnesses}
         name = owner(witness) if owner(witness) in names else f"acme/{owner(witness)}"
-        line = cosign(self.state.checkpoint, secret(f"{witness}/witness"), name, at=at or self.now)
+        header = header_for(name, self.state.policy.log)
+        line = cosign(
+            self.state.checkpoint, secret(f"{witness}/witness"), name, at=at or self.now, header=header
+        )
         return self.checkpoint() + line.encode()
 
     def cosign_checkpoint(self, witnesses: str = "alice") -> None:

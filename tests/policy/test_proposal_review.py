@@ -292,3 +292,16 @@ def test_the_review_warns_if_fewer_earlier_witnesses_remain_than_the_threshold(
 
     warnings = notice_texts(review(org, propose(witnesses)).warnings)
     assert any("keeps too few earlier witnesses" in warning for warning in warnings) == is_warned
+
+
+def test_adding_a_witness_causes_no_warning_while_another_is_still_new() -> None:
+    org = org_from_file()
+    log = org.state.policy.log
+    org.change(log=replace(log, witnesses=witnessed_log("alice").witnesses))
+    org.change(log=replace(log, witnesses=witnessed_log("alice bob").witnesses, threshold=2))
+
+    draft = draft_log_change(org.state, org.store, origin=log.origin, log_key=key("log/2"), at=org.now)
+    larger = replace(log, witnesses=witnessed_log("alice bob dan").witnesses, threshold=2)
+
+    warnings = review(org, with_policy(draft, log=larger)).warnings
+    assert "few_earlier_witnesses" not in {warning.kind for warning in warnings}

@@ -5,8 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.errors import ProofError
 from quorumseal.frozen import replace
+from quorumseal.kernel.entries import read_body
+from quorumseal.proofs.log.cosignature import Cosigner, cosigner_key_id, read_cosignatures
+from quorumseal.proofs.log.signed_note import KEY_ID_SIZE, signature_line, split_note
 from quorumseal.release_key.policy_receipts import sign_receipt
+from quorumseal.replay.cosignatures import CosignatureNote
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.notes import RequestNotes
 from signer_agent.release_key.signing_host import adopt_policy
@@ -261,6 +266,24 @@ def test_replaying_an_old_cosignature_does_not_end_the_wait_of_a_returning_witne
 
     assert hidden.state.size == size
     assert rita.state.witnesses_awaited_by("acme/rita") == {"acme/ci"}
+
+
+@pytest.mark.policy(**with_targets(PYPI), log=SERVER)
+def test_a_publishers_confirmation_cannot_be_relabeled_as_the_cosignature_of_a_witness(
+    people: CliOrg,
+) -> None:
+    people.org.change()
+    checkpoint = people.org.checkpoint()
+    people.agent_factory.synced("pub")
+    assert not people.org.state.lagging_publishers
+
+    _, lines = split_note(read_body(people.org.store.entries[-1].entry, CosignatureNote).cosigned)
+    signature = dict(lines)["pub"][KEY_ID_SIZE:]
+    witness = Cosigner("acme/pub", secret("pub/witness").public)
+    relabeled = signature_line(witness.name, cosigner_key_id(witness) + signature)
+
+    with pytest.raises(ProofError, match="acme/pub is invalid"):
+        read_cosignatures(checkpoint + relabeled.encode(), [witness])
 
 
 def test_a_forged_hold_in_the_signers_name_does_not_attract_a_cancellation(people: CliOrg) -> None:
