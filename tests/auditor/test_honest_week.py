@@ -128,7 +128,9 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
 
     people.org.attachments = people.link.attachments
     with showing(people.org, url="https://audit.acme.example", behind_sign_in=True) as pages:
-        page = pages.get("/audit").text
+        # By default, the page shows only the current month, and this history may have begun in the last one.
+        first_day = people.org.store.entries[0].entry.at.date()
+        page = pages.get(f"/audit?since={first_day}&until={people.org.now.date()}").text
         assert "CHG-1" in pages.get("/releases/widget/1.0").text
     for text in (
         "To explain: 1 lost or stolen key, 1 emergency, 1 relaxed policy, 1 waiver",
