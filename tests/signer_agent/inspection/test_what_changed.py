@@ -73,6 +73,15 @@ def test_hidden_and_installed_files_are_named_first_and_without_a_warning(tmp_pa
     ]
 
 
+@pytest.mark.parametrize(
+    "name", [".env", ".env.local", ".npmrc", ".pypirc", ".netrc", ".git-credentials", "id_rsa", "z/tls.key"]
+)
+def test_ordinary_hidden_files_do_not_displace_the_usual_name_of_a_secret(tmp_path: Path, name: str) -> None:
+    added = [f"widget/{file}" for file in (".babelrc", ".browserslistrc", ".editorconfig", name)]
+    inputs = update(tmp_path, {"w.whl": wheel()}, {"w.whl": wheel(*added)})
+    assert screen_of(inputs)[1] == f"    │ widget/{name}"
+
+
 def test_a_first_release_names_only_its_hidden_files(tmp_path: Path) -> None:
     lines = screen_of(sample(local(tmp_path, "w.whl", wheel("widget/.env"))))
     assert lines[lines.index("  · Added 1 hidden file") + 1] == "    │ widget/.env"
