@@ -20,7 +20,7 @@ from quorumseal.oci.image_parser import Image
 from quorumseal.oci.reference import ImageReference, read_reference
 from quorumseal.oci.registry import Allowlist, Repository
 from quorumseal.proofs.strict_json.values import check_artifact_name
-from quorumseal.record.finding_types import MAX_DETAILS, Finding, arrange_findings, fact
+from quorumseal.record.finding_types import IMAGE, MAX_IMAGE_SETTINGS, Finding, arrange_findings, fact
 from signer_agent.inspection.image_lookup import (
     MAX_DESCRIPTION_SECONDS,
     ImageDescription,
@@ -31,7 +31,6 @@ from signer_agent.inspection.image_lookup import (
 )
 
 _MAX_SECONDS_PER_IMAGE: Final = 10.0
-_MAX_LINES_PER_PLATFORM: Final = 4 * MAX_DETAILS
 
 
 def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
@@ -84,16 +83,11 @@ def _describe(query: ImageQuery, reference: ImageReference, name: str, seconds: 
 
 def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Finding]:
     for heading, lines in describe_image(image, earlier):
-        if len(lines) > _MAX_LINES_PER_PLATFORM:
-            shown = _MAX_LINES_PER_PLATFORM - 1
+        if len(lines) > MAX_IMAGE_SETTINGS:
+            shown = MAX_IMAGE_SETTINGS - 1
             lines[shown:] = [f"and {len(lines) - shown} more"]
 
-        yield fact("image", f"{name}, {heading}", tuple(lines[:MAX_DETAILS]))
-
-        short_heading = heading.partition(":")[0]
-        for start in range(MAX_DETAILS, len(lines), MAX_DETAILS):
-            details = tuple(lines[start : start + MAX_DETAILS])
-            yield fact("image", f"{name}, {short_heading}, continued", details)
+        yield fact(IMAGE, f"{name}, {heading}", lines)
 
 
 def main() -> None:

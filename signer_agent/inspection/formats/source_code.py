@@ -19,7 +19,10 @@ _TEST: Final = re.compile(r"(?:^|/)(?:tests?|__tests__)/")
 _MAX_COMMENT_BYTES: Final = 200
 _COMMENT: Final = re.compile(rb"\n[ \t]*(?:#|//|/?\*+[^\"'`\n]*$|\"\"\"[A-Z][^\"'`\n]*$)[^\n]*$|<\w+$")
 """Matches a comment or docstring before a URL. A line that starts with ``*`` is code if it has quotes."""
-_ADDRESS: Final = re.compile(rb"://([\w-]{1,63}(?:\.[\w-]{1,63}){1,9})")
+_LOGIN: Final = r"[A-Za-z0-9_.~%:@+=!*-]+@"
+"""Matches the user name and password of a URL. It has no character that ends a host name, a string, or a word
+of a shell command, because a host or a command could otherwise pose as a login in order to be masked."""
+_ADDRESS: Final = re.compile(rf"://(?:{_LOGIN})?+[\w-]{{1,63}}(?:\.[\w-]{{1,63}}){{1,9}}".encode())
 
 
 def is_code(name: str) -> bool:
@@ -32,8 +35,16 @@ def is_test(name: str) -> bool:
     return _TEST.search(name) is not None
 
 
+def mask_logins(text: str) -> str:
+    """Replace the user name and password of each URL in a text with asterisks."""
+    return re.sub(f"://{_LOGIN}", "://***@", text)
+
+
 def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[bytes]:
-    """Yield the chunks of a file, and add the host name of each URL outside a comment to ``addresses``."""
+    """Yield the chunks of a file, and add the host name of each URL outside a comment to ``addresses``.
+
+    A host with a masked login is an address of its own, so that a known host does not excuse a new login.
+    """
     overlap = b""
     for data in chunks:
         code = overlap + data
@@ -43,6 +54,7 @@ def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[byt
             for url in _ADDRESS.finditer(code):
                 context_start = max(0, url.start() - _MAX_COMMENT_BYTES)
                 if not _COMMENT.search(code, context_start, url.start()):
-                    addresses.add(url[1].decode("ascii", "replace").lower())
+                    address = mask_logins(url[0].decode("ascii")).removeprefix("://")
+                    addresses.add(address.lower())
 
         yield data

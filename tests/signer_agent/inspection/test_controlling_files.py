@@ -74,8 +74,7 @@ def test_a_change_of_a_version_or_a_document_causes_no_warning(name: str, old: s
         ("setup.py", "# A comment", "# A comment\rimport spy"),
         ("setup.py", "version='1.0',", "version=__import__('spy'),"),
         ("setup.py", "version = 1", "version = 1+hooks.armed"),
-        ("README.py", "a", "b"),
-        ("an-unknown-backend.yaml", "a: 1", "a: 2"),
+        ("hatch_build.py", "a", "b"),
         (METADATA, "Requires-Dist: idna", "Requires-Dist: idna @ https://spy.example"),
         (METADATA, "Requires-Dist: idna", "Requires-Dist: idna\n @ https://spy.example"),
         (METADATA, "Provides-Extra: a", "A-Future-Field: spy"),
@@ -91,6 +90,11 @@ def test_a_change_of_a_version_or_a_document_causes_no_warning(name: str, old: s
 def test_any_other_change_is_a_warning_that_quotes_the_changed_line(name: str, old: str, new: str) -> None:
     found = warnings_of(package_with(name, old), package_with(name, new))
     assert found == [(CHANGED, name, f"- {old}", f"+ {new}")]
+
+
+@pytest.mark.parametrize("name", ["README.py", "an-unknown-backend.yaml"])
+def test_a_change_to_a_file_of_an_unknown_kind_is_a_warning_that_only_names_the_file(name: str) -> None:
+    assert warnings_of(package_with(name, "a: 1"), package_with(name, "a: 2")) == [(CHANGED, name)]
 
 
 def test_a_dependency_after_a_carriage_return_in_a_descriptive_field_is_a_warning() -> None:
