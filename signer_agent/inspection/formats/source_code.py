@@ -40,11 +40,18 @@ def mask_logins(text: str) -> str:
     return re.sub(f"://{_LOGIN}", "://***@", text)
 
 
-def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[bytes]:
-    """Yield the chunks of a file, and add the host name of each URL outside a comment to ``addresses``.
+def list_addresses(line: str) -> list[str]:
+    """Return the addresses in one line of code, in the form in which ``scan_addresses`` reports them."""
+    return [_address_of(url) for url in _ADDRESS.finditer(line.encode(errors="replace"))]
 
-    A host with a masked login is an address of its own, so that a known host does not excuse a new login.
-    """
+
+def _address_of(url: re.Match[bytes]) -> str:
+    """Return a URL's host with its masked login, so that a new login to a known host is a new address."""
+    return mask_logins(url[0].decode("ascii")).removeprefix("://").lower()
+
+
+def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[bytes]:
+    """Yield the chunks of a file, and add the address of each URL outside a comment to ``addresses``."""
     overlap = b""
     for data in chunks:
         code = overlap + data
@@ -54,7 +61,6 @@ def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[byt
             for url in _ADDRESS.finditer(code):
                 context_start = max(0, url.start() - _MAX_COMMENT_BYTES)
                 if not _COMMENT.search(code, context_start, url.start()):
-                    address = mask_logins(url[0].decode("ascii")).removeprefix("://")
-                    addresses.add(address.lower())
+                    addresses.add(_address_of(url))
 
         yield data

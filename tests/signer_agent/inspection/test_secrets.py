@@ -2,6 +2,7 @@
 """Tests that the findings which an approval signs omit packed secrets, and still show commands and hosts."""
 
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
@@ -10,7 +11,7 @@ from signer_agent.inspection.findings import merge_findings
 from signer_agent.inspection.inventory import Inventory
 from tests.signer_agent.inspection.archives import entry, tar
 from tests.signer_agent.inspection.inventories import Files, deb, jar, npm, sdist
-from tests.signer_agent.inspection.samples import findings_of, read
+from tests.signer_agent.inspection.samples import change_of, findings_of, read
 
 
 def source(files: dict[str, str]) -> Inventory:
@@ -104,3 +105,13 @@ def test_a_host_that_poses_as_the_login_of_a_known_host_is_still_a_warning() -> 
 
 def test_a_token_with_a_dot_is_not_taken_for_a_host() -> None:
     assert "hunter2" not in str(signed_details(code_with(""), code_with("https://a.hunter2@localhost")))
+
+
+def test_the_diff_shows_a_login_in_full_and_marks_its_line_as_a_new_address(tmp_path: Path) -> None:
+    code = 'fetch("https://alice:hunter2@acme.example")'
+
+    change = change_of(tmp_path, tar(entry("d/a.py", "")), tar(entry("d/a.py", code)), ".tar")
+
+    (line,) = change.files[0].lines
+    assert line.text == code
+    assert [finding.code for finding in line.warnings] == ["new-address"]
