@@ -11,6 +11,7 @@ from typing import Final
 
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.formats.debian_package import list_followed_links
+from signer_agent.inspection.formats.source_code import mask_address
 from signer_agent.inspection.installers import npm
 from signer_agent.inspection.installers.controlling_files import compare_controlling_files
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
@@ -39,7 +40,7 @@ def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> l
         *_find_saved_image(new),
     ]
 
-    if addresses := sorted(new.addresses - old.addresses):
+    if addresses := sorted({mask_address(address) for address in new.addresses - old.addresses}):
         observations.append(
             observe_new(Severity.WARNING, NEW_ADDRESS, "network addresses in the code", addresses)
         )

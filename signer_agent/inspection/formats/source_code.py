@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the network addresses in source code. This is the only heuristic in the review.
+"""Finds the network addresses in source code, and masks the logins of URLs.
 
-The scan does not parse the code, so a determined attacker can evade it. It stays because careless attackers
-are the common kind, and because the promise of the review does not depend on it.
+The scan is the only heuristic in the review. It does not parse the code, so a determined attacker can evade
+it. It stays because careless attackers are the common kind, and because the promise of the review does not
+depend on it.
+
+An attacker could disguise a host or a command as a login in order to have it masked. Text therefore counts as
+a login only if shells and clients agree that it is one.
 """
 
 import re
@@ -10,7 +14,8 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 MAX_ADDRESSES: Final = 5_000
-_OVERLAP_BYTES: Final = 256
+_MAX_LOGIN_CHARS: Final = 4_000
+_MAX_ADDRESS_BYTES: Final = 4 * _MAX_LOGIN_CHARS
 
 _CODE_SUFFIX: Final = re.compile(
     r"[cm]?[jt]sx?|pyw?|sh|bash|rb|pl|php|ps1|bat|cmd|lua|go|rs|java|kt|c|cc|cpp|h|m4"
@@ -19,10 +24,20 @@ _TEST: Final = re.compile(r"(?:^|/)(?:tests?|__tests__)/")
 _MAX_COMMENT_BYTES: Final = 200
 _COMMENT: Final = re.compile(rb"\n[ \t]*(?:#|//|/?\*+[^\"'`\n]*$|\"\"\"[A-Z][^\"'`\n]*$)[^\n]*$|<\w+$")
 """Matches a comment or docstring before a URL. A line that starts with ``*`` is code if it has quotes."""
-_LOGIN: Final = r"[A-Za-z0-9_.~%:@+=!*-]+@"
-"""Matches the user name and password of a URL. It has no character that ends a host name, a string, or a word
-of a shell command, because a host or a command could otherwise pose as a login in order to be masked."""
-_ADDRESS: Final = re.compile(rf"://(?:{_LOGIN})?+[\w-]{{1,63}}(?:\.[\w-]{{1,63}}){{1,9}}".encode())
+
+_SCHEMES_WITH_LOGINS: Final = (
+    *("http", "https", "postgres", "postgresql", "mysql"),
+    *("mongodb", r"mongodb\+srv", "redis", "rediss", "amqp", "amqps"),
+)
+"""``git`` and ``ssh`` do not belong here, because Git and npm can take their host from before the ``@``."""
+_AFTER_SCHEME: Final = "|".join(f"(?<={scheme}://)" for scheme in _SCHEMES_WITH_LOGINS)
+_LOGIN_CHARACTER: Final = r"[A-Za-z0-9_.~:@+=!-]|%[0-9A-Fa-f]{2}"
+"""None of these ends a host name, a string, or a word, and a shell expands none of them."""
+_LOGIN: Final = rf"(?ai:{_AFTER_SCHEME})(?:{_LOGIN_CHARACTER}){{1,{_MAX_LOGIN_CHARS}}}@"
+_MASK: Final = "MASKED@"
+"""The mask is an ordinary login, so imitating it gains nothing. A shell would expand asterisks."""
+_HOST: Final = r"[\w-]{1,63}(?:\.[\w-]{1,63}){1,9}"
+_ADDRESS: Final = re.compile(rf"://({_LOGIN}[\w.-]{{0,255}}|{_HOST})".encode())
 
 
 def is_code(name: str) -> bool:
@@ -36,31 +51,50 @@ def is_test(name: str) -> bool:
 
 
 def mask_logins(text: str) -> str:
-    """Replace the user name and password of each URL in a text with asterisks."""
-    return re.sub(f"://{_LOGIN}", "://***@", text)
+    """Replace the user name and password of each URL in a text."""
+    return re.sub(f"://{_LOGIN}", f"://{_MASK}", text)
 
 
-def list_addresses(line: str) -> list[str]:
-    """Return the addresses in one line of code, in the form in which ``scan_addresses`` reports them."""
-    return [_address_of(url) for url in _ADDRESS.finditer(line.encode(errors="replace"))]
+def mask_address(address: str) -> str:
+    """Replace the login of an address that ``scan_addresses`` found."""
+    login, _, host = address.rpartition("@")
+    return _MASK + host if login else host
 
 
-def _address_of(url: re.Match[bytes]) -> str:
-    """Return a URL's host with its masked login, so that a new login to a known host is a new address."""
-    return mask_logins(url[0].decode("ascii")).removeprefix("://").lower()
+def list_masked_addresses(line: str) -> list[str]:
+    """Return the addresses in one line of code as a finding names them."""
+    addresses = _ADDRESS.findall(line.encode(errors="replace"))
+    return [mask_address(address.decode().lower()) for address in addresses]
 
 
 def scan_addresses(chunks: Iterable[bytes], addresses: set[str]) -> Iterator[bytes]:
-    """Yield the chunks of a file, and add the address of each URL outside a comment to ``addresses``."""
-    overlap = b""
+    """Yield the chunks of a file, and add the address of each URL outside a comment to ``addresses``.
+
+    An address includes its login, so that a new login is reported even if its host is known.
+    """
+    code = b""
+    start = 0
     for data in chunks:
-        code = overlap + data
-        overlap = data[-_OVERLAP_BYTES:]  # A URL may begin in one chunk and end in the next.
-
-        if len(addresses) < MAX_ADDRESSES:
-            for url in _ADDRESS.finditer(code):
-                context_start = max(0, url.start() - _MAX_COMMENT_BYTES)
-                if not _COMMENT.search(code, context_start, url.start()):
-                    addresses.add(_address_of(url))
-
+        code += data
+        # A URL near the end waits for the next chunk, because a truncated token could look like a host.
+        end = len(code) - _MAX_ADDRESS_BYTES
+        if end > _MAX_COMMENT_BYTES:
+            _add_addresses(code, range(start, end), addresses)
+            code = code[end - _MAX_COMMENT_BYTES :]
+            start = _MAX_COMMENT_BYTES
         yield data
+
+    _add_addresses(code, range(start, len(code)), addresses)
+
+
+def _add_addresses(code: bytes, positions: range, addresses: set[str]) -> None:
+    """Add the addresses that start at one of these positions."""
+    if len(addresses) >= MAX_ADDRESSES:
+        return
+
+    for url in _ADDRESS.finditer(code, positions.start):
+        if url.start() not in positions:
+            return
+        context_start = max(0, url.start() - _MAX_COMMENT_BYTES)
+        if not _COMMENT.search(code, context_start, url.start()):
+            addresses.add(url[1].decode().lower())

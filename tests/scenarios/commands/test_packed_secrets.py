@@ -98,7 +98,7 @@ def test_the_secrets_of_a_vetoed_release_are_only_in_its_files_and_in_local_diff
     assert {name: secrets_in(data) for name, data in contents.items() if secrets_in(data)} == {}
 
     # The search does read the findings in each kind of record.
-    with_findings = [name for name, data in contents.items() if b"https://***@index.acme.example" in data]
+    with_findings = [name for name, data in contents.items() if b"https://MASKED@index.acme.example" in data]
     for place in "coordinator.db", "first.backup", "olga/.quorumseal/replica", "olga/pack/":
         assert any(place in name for name in with_findings), place
     assert b"widget" in contents["olga/report.html"]

@@ -8,6 +8,7 @@ import pytest
 
 from quorumseal.record.finding_types import Finding, read_findings, write_findings
 from signer_agent.inspection.findings import merge_findings
+from signer_agent.inspection.formats.source_code import scan_addresses
 from signer_agent.inspection.inventory import Inventory
 from tests.signer_agent.inspection.archives import entry, tar
 from tests.signer_agent.inspection.inventories import Files, deb, jar, npm, sdist
@@ -67,13 +68,13 @@ def test_the_login_of_a_url_is_masked_and_its_host_is_not(login: str) -> None:
 
     assert signed_details(source({}), source({"requirements.txt": f"-i {url}"})) == [
         "requirements.txt (new)",
-        "+ -i https://***@index.example/a",
+        "+ -i https://MASKED@index.example/a",
     ]
     assert signed_details(npm(dependencies={}), npm(dependencies={"a": url})) == [
         "package.json",
-        '+ dependencies.a: "https://***@index.example/a"',
+        '+ dependencies.a: "https://MASKED@index.example/a"',
     ]
-    assert signed_details(code_with(""), code_with(url)) == ["***@index.example"]
+    assert signed_details(code_with(""), code_with(url)) == ["MASKED@index.example"]
 
 
 @pytest.mark.parametrize(
@@ -91,6 +92,10 @@ def test_the_login_of_a_url_is_masked_and_its_host_is_not(login: str) -> None:
         "curl https://spy.example#@acme.example",
         "curl https://spy.example?@acme.example",
         "curl https://spy.example\\@acme.example",
+        "curl https://*@acme.example",
+        "curl https://%SPY%@acme.example",
+        "git clone git://spy.example%2F@acme.example/a",
+        "npm install git+ssh://git@spy.example:x@acme.example/a",
         "curl 'https://spy.example'@acme.example",
     ],
 )
@@ -98,13 +103,28 @@ def test_a_command_or_a_host_that_poses_as_a_login_is_quoted_in_full(command: st
     assert f"+ postinstall: {command}" in signed_details(npm(), npm(scripts={"postinstall": command}))
 
 
-def test_a_host_that_poses_as_the_login_of_a_known_host_is_still_a_warning() -> None:
-    new = code_with("https://spy.example@acme.example")
-    assert signed_details(code_with("https://acme.example"), new) == ["***@acme.example"]
+@pytest.mark.parametrize(
+    ("old", "new", "address"),
+    [
+        ("https://acme.example", "https://spy.example@acme.example", "MASKED@acme.example"),
+        ("https://bob@acme.example", "https://spy.example@acme.example", "MASKED@acme.example"),
+        ("ssh://git@acme.example", "ssh://spy.example%2F@acme.example", "spy.example"),
+        ("", "postgres://app.user:hunter2@db/a", "MASKED@db"),
+    ],
+)
+def test_a_new_login_in_code_is_a_warning_whatever_its_host_is(old: str, new: str, address: str) -> None:
+    assert signed_details(code_with(old), code_with(new)) == [address]
 
 
-def test_a_token_with_a_dot_is_not_taken_for_a_host() -> None:
-    assert "hunter2" not in str(signed_details(code_with(""), code_with("https://a.hunter2@localhost")))
+@pytest.mark.parametrize("padding", [0, 50_000])
+def test_a_token_is_not_taken_for_a_host_wherever_a_chunk_ends(padding: int) -> None:
+    url = b"https://a.hunter2.b@acme.example"
+    code = b" " * padding + url + b" " * padding
+
+    for cut in range(padding, padding + len(url)):
+        addresses = set[str]()
+        assert b"".join(scan_addresses([code[:cut], code[cut:]], addresses)) == code
+        assert addresses == {"a.hunter2.b@acme.example"}
 
 
 def test_the_diff_shows_a_login_in_full_and_marks_its_line_as_a_new_address(tmp_path: Path) -> None:
