@@ -25,15 +25,10 @@ _MAX_COMMENT_BYTES: Final = 200
 _COMMENT: Final = re.compile(rb"\n[ \t]*(?:#|//|/?\*+[^\"'`\n]*$|\"\"\"[A-Z][^\"'`\n]*$)[^\n]*$|<\w+$")
 """Matches a comment or docstring before a URL. A line that starts with ``*`` is code if it has quotes."""
 
-_SCHEMES_WITH_LOGINS: Final = (
-    *("http", "https", "postgres", "postgresql", "mysql"),
-    *("mongodb", r"mongodb\+srv", "redis", "rediss", "amqp", "amqps"),
-)
+_LOGIN: Final = rf"(?:[A-Za-z0-9_.~:+=!-]|%[0-9A-Fa-f]{{2}}){{1,{_MAX_LOGIN_CHARS}}}@"
+"""A shell expands none of these characters. A second ``@`` is excluded, because clients disagree about it."""
+_SCHEME: Final = r"\b(?ai:https?|(?:postgres|postgresql|mysql|mongodb|rediss?|amqps?)(?:\+\w{1,20})?)://"
 """``git`` and ``ssh`` do not belong here, because Git and npm can take their host from before the ``@``."""
-_AFTER_SCHEME: Final = "|".join(f"(?<={scheme}://)" for scheme in _SCHEMES_WITH_LOGINS)
-_LOGIN_CHARACTER: Final = r"[A-Za-z0-9_.~:@+=!-]|%[0-9A-Fa-f]{2}"
-"""None of these ends a host name, a string, or a word, and a shell expands none of them."""
-_LOGIN: Final = rf"(?ai:{_AFTER_SCHEME})(?:{_LOGIN_CHARACTER}){{1,{_MAX_LOGIN_CHARS}}}@"
 _MASK: Final = "MASKED@"
 """The mask is an ordinary login, so imitating it gains nothing. A shell would expand asterisks."""
 _HOST: Final = r"[\w-]{1,63}(?:\.[\w-]{1,63}){1,9}"
@@ -52,7 +47,7 @@ def is_test(name: str) -> bool:
 
 def mask_logins(text: str) -> str:
     """Replace the user name and password of each URL in a text."""
-    return re.sub(f"://{_LOGIN}", f"://{_MASK}", text)
+    return re.sub(f"({_SCHEME}){_LOGIN}", rf"\1{_MASK}", text)
 
 
 def mask_address(address: str) -> str:

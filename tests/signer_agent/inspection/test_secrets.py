@@ -60,7 +60,7 @@ def test_a_warning_names_a_file_of_an_unknown_kind_without_quoting_it(
 
 @pytest.mark.parametrize(
     "login",
-    ["alice:hunter2", "hunter2", "alice@acme.example:hunter2", "a:hunter2%2F+=!", "a:" + "hunter2" * 100],
+    ["alice:hunter2", "hunter2", "alice%40acme.example:hunter2", "a:hunter2%2F+=!", "a:" + "hunter2" * 100],
     ids=["password", "token", "email", "punctuation", "long"],
 )
 def test_the_login_of_a_url_is_masked_and_its_host_is_not(login: str) -> None:
@@ -104,11 +104,23 @@ def test_a_command_or_a_host_that_poses_as_a_login_is_quoted_in_full(command: st
 
 
 @pytest.mark.parametrize(
+    ("command", "quote"),
+    [
+        ("wget http://a@spy.example%2F@acme.example", "wget http://MASKED@spy.example%2F@acme.example"),
+        ("migrate postgresql+psycopg://app:hunter2@db/a", "migrate postgresql+psycopg://MASKED@db/a"),
+    ],
+)
+def test_a_login_is_masked_only_up_to_its_first_at_sign(command: str, quote: str) -> None:
+    assert f"+ postinstall: {quote}" in signed_details(npm(), npm(scripts={"postinstall": command}))
+
+
+@pytest.mark.parametrize(
     ("old", "new", "address"),
     [
         ("https://acme.example", "https://spy.example@acme.example", "MASKED@acme.example"),
         ("https://bob@acme.example", "https://spy.example@acme.example", "MASKED@acme.example"),
-        ("ssh://git@acme.example", "ssh://spy.example%2F@acme.example", "spy.example"),
+        ("ssh://git@acme.example", "ssh://spy.example%2F@acme.example", "MASKED@acme.example"),
+        ("", "git+ssh://git@spy.example/a", "MASKED@spy.example"),
         ("", "postgres://app.user:hunter2@db/a", "MASKED@db"),
     ],
 )
