@@ -18,6 +18,7 @@ from sqlalchemy import (
 
 from coordinator.storage.errors import RESTORE
 from quorumseal.errors import UserFacingError
+from quorumseal.system.libraries import upgrade_command
 from quorumseal.terminal.untrusted_text import shell_quote
 
 FORMAT: Final = 1
@@ -149,8 +150,8 @@ def newer_database() -> UserFacingError:
     return UserFacingError(
         "coordinator.database_format",
         "this database was created or upgraded by a newer version of Quorumseal",
-        "To install the newer version on this server too, run this command in its source directory:",
-        command="pipx install --force '.[postgresql]'",
+        "Install the newer version on this server too, from its source directory.",
+        command=upgrade_command(),
     )
 
 

@@ -5,7 +5,8 @@ A plain installation has every library, but a minimal one has only those of one 
 in any installation, so it depends on no library itself.
 
 The commands name the libraries, and never Quorumseal. Quorumseal is not on PyPI, so a package of that name
-could be an attacker's (dependency confusion).
+could be an attacker's (dependency confusion). If ``scripts/install`` made this installation, they name that
+script instead, because pip would install a library's newest release, even a hijacked one.
 """
 
 import os
@@ -46,6 +47,16 @@ ALL_LIBRARIES: Final = {
     "uvicorn": "uvicorn",
 }
 
+_CLOUD_KMS_PACKAGES: Final = {f"securesystemslib[{service}]" for service in ("awskms", "azurekms", "gcpkms")}
+# These are the lists in requirements/ that a hint can name, each with the packages that it is named for.
+_PINNED_LISTS: Final = {
+    "agent": set(AGENT_LIBRARIES.values()),
+    "programs": set(ALL_LIBRARIES.values()),
+    "coordinator": {"obstore", "psycopg[binary]"},
+    "publisher": {"twine"},
+    "kms": {"securesystemslib[vault]", *_CLOUD_KMS_PACKAGES},
+}
+
 
 def list_missing(libraries: Mapping[str, str]) -> list[str]:
     """Return the packages from one of this module's tables that are not installed, without loading any."""
@@ -67,6 +78,12 @@ def missing_library_error(needed_by: str, *packages: str) -> UserFacingError:
 
 def install_command(*arguments: str) -> str:
     """Return a shell command that runs ``pip install`` with these arguments, or its equivalent here."""
+    if lists := _read_installed_lists():
+        # No list pins a cloud provider's own library, so pip adds it once the list "kms" is installed.
+        needs_pip = "kms" in lists and _CLOUD_KMS_PACKAGES.issuperset(arguments)
+        if not needs_pip:
+            return _install_script_command(lists, arguments)
+
     source = os.path.realpath(os.path.join(__file__, "../../.."))
     script = os.path.join(source, "scripts", "environment")
     is_virtual_environment = sys.prefix != sys.base_prefix
@@ -91,6 +108,41 @@ def install_command(*arguments: str) -> str:
 
     # ensurepip starts another Python, to which it passes on -I but not -P.
     return f"{python} -I -m ensurepip && {with_pip}"
+
+
+def upgrade_command() -> str:
+    """Return the command to run in a newer version's source directory, or "" if it is not known."""
+    return "scripts/install" if _read_installed_lists() else ""
+
+
+def permanent_python() -> str:
+    """Return a path to this installation's Python that stays valid after an upgrade."""
+    if _read_installed_lists():
+        return os.path.join(os.path.dirname(sys.prefix), "current", "bin", "python")
+    return sys.executable
+
+
+def _read_installed_lists() -> list[str]:
+    """Return the lists from which ``scripts/install`` made this installation, or none if it did not."""
+    try:
+        with open(os.path.join(sys.prefix, "quorumseal-lists"), encoding="utf-8") as file:
+            return file.read().split()
+    except FileNotFoundError:
+        return []
+
+
+def _install_script_command(installed_lists: list[str], packages: tuple[str, ...]) -> str:
+    # The script installs only the lists that it is given, so the command repeats the installed ones.
+    lists = list(installed_lists)
+    for name, pinned_packages in _PINNED_LISTS.items():
+        if pinned_packages.issuperset(packages):
+            if name not in lists:
+                lists.append(name)
+            break
+
+    source = os.path.realpath(os.path.join(sys.prefix, "quorumseal-source"))
+    script = os.path.join(source, "scripts", "install")
+    return " ".join(shell_quote(word) for word in [script, *lists])
 
 
 def _list_program_directories() -> list[str]:

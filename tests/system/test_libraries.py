@@ -100,3 +100,67 @@ def test_without_pip_the_command_uses_uv_but_not_one_from_the_current_directory(
     assert libraries.install_command("segno").endswith(
         "pip install --directory / --python /example/python segno"
     )
+
+
+def pretend_installed_by_script(root: Path, lists: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    environment = root / "env.123456"
+    environment.mkdir()
+    (environment / "quorumseal-lists").write_text(f"{lists}\n")
+    (environment / "quorumseal-source").symlink_to("/my source")
+    monkeypatch.setattr(sys, "prefix", str(environment))
+
+
+@pytest.mark.parametrize(
+    ("installed", "arguments", "suggested"),
+    [
+        ("verifier", "grpcio jinja2", "verifier agent"),
+        ("agent", "segno", "agent programs"),
+        ("provenance", "twine", "provenance publisher"),
+        ("programs", "obstore", "programs coordinator"),
+        ("programs", "psycopg[binary]", "programs coordinator"),
+        ("programs", "securesystemslib[vault]", "programs kms"),
+        ("programs", "securesystemslib[awskms]", "programs kms"),
+        ("kms", "securesystemslib[vault]", "kms"),
+        ("verifier", "--upgrade --only-binary :all: cryptography", "verifier"),
+    ],
+)
+def test_a_pinned_installation_suggests_the_script_with_its_own_lists_and_the_missing_one(
+    installed: str, arguments: str, suggested: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pretend_installed_by_script(tmp_path, installed, monkeypatch)
+
+    assert libraries.install_command(*arguments.split()) == f"'/my source/scripts/install' {suggested}"
+
+
+def test_a_pinned_installation_suggests_pip_for_a_cloud_providers_library(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pretend_installed_by_script(tmp_path, "kms", monkeypatch)
+
+    command = libraries.install_command("securesystemslib[awskms]")
+
+    assert command.endswith(" -P -m pip install 'securesystemslib[awskms]'")
+
+
+def test_only_a_pinned_installation_upgrades_with_the_script_and_runs_python_through_its_link(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert libraries.upgrade_command() == ""
+    assert libraries.permanent_python() == sys.executable
+
+    pretend_installed_by_script(tmp_path, "programs", monkeypatch)
+
+    assert libraries.upgrade_command() == "scripts/install"
+    assert libraries.permanent_python() == f"{tmp_path}/current/bin/python"
+
+
+def read_pins(name: str) -> set[str]:
+    return set(re.findall(r"(?m)^\S+==\S+", (ROOT / f"requirements/{name}.txt").read_text()))
+
+
+def test_the_lists_of_the_script_pin_the_tested_versions_so_that_they_can_be_combined() -> None:
+    (known_lists,) = re.findall(r'known_lists="(.*)"', (ROOT / "scripts/install").read_text())
+
+    assert libraries._PINNED_LISTS.keys() <= set(known_lists.split())
+    for name in known_lists.split():
+        assert read_pins(name) - read_pins("development") == set(), name

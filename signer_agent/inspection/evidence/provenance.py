@@ -226,7 +226,7 @@ def _verify_signature(
         from sigstore.models import Bundle
         from sigstore.verify.policy import OIDCIssuerV2
     except ImportError:
-        raise _unreadable("reinstall Quorumseal from your clone with the provenance extra") from None
+        raise _unreadable("run scripts/install in your clone, and add the list provenance") from None
 
     try:
         entries = list(attestation.part("verificationMaterial").parts("tlogEntries"))

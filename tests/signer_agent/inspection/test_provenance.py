@@ -210,7 +210,7 @@ def test_provenance_is_unverifiable_without_the_sigstore_library(monkeypatch: py
     monkeypatch.setitem(sys.modules, "sigstore.models", None)
     with pytest.raises(UnverifiableError) as error:
         verify_provenance(GITHUB, [DIGEST], SOURCE)
-    assert "with the provenance extra" in str(error.value)
+    assert "add the list provenance" in str(error.value)
 
 
 @pytest.mark.parametrize("other", ["v1.1", "1.1", "gadget-v1.1", "old/widget-v1.1", "widget-v1.0"])
