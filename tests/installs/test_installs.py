@@ -11,13 +11,14 @@ import pytest
 
 from tests.harness.process_org import ProcessOrg
 from tests.installs.computer import ROOT, NewComputer, open_new_computer
+from tests.installs.wheels import write_wheel
 
 pytestmark = [pytest.mark.slow, pytest.mark.deep("installs"), pytest.mark.timeout(3600)]
 
 CONNECTED, DOWNLOAD, AIR_GAPPED = re.findall(
     r"(?s)```sh\n(.*?)```", (ROOT / "docs/install/minimal.md").read_text()
 )
-ACTIVATE = ". ~/quorumseal-env/bin/activate\n"
+INSTALLED = ".local/share/quorumseal/current"
 NEW_VENV = "python3 -m venv venv\n. venv/bin/activate\n"
 NO_NETWORK = "export https_proxy=http://127.0.0.1:9 http_proxy=http://127.0.0.1:9 no_proxy=\n"
 VERIFY_EXAMPLE = (
@@ -105,15 +106,69 @@ def test_running_the_source_without_libraries_gives_a_command_that_works(compute
 
 
 def test_a_minimal_verifier_verifies_and_says_how_to_get_the_demo(computer: NewComputer) -> None:
-    computer.run(CONNECTED.replace("agent.txt", "verifier.txt"))
-    assert "✓ Verified" in computer.run(ACTIVATE + VERIFY_EXAMPLE)
+    computer.run(CONNECTED.replace("agent", "verifier"))
+    assert "✓ Verified" in computer.run(VERIFY_EXAMPLE)
+    assert "verify" in computer.run("quorumseal --help")
 
-    refusal = computer.run(f"{ACTIVATE}quorumseal try", exit_code=2)
+    refusal = computer.run("quorumseal try", exit_code=2)
     assert "[usage.install]" in refusal
     assert list(computer.temporary.glob("quorumseal-try-*")) == []
 
-    computer.run(refusal.splitlines()[-1])
-    assert "The demo is complete" in computer.run(f"{ACTIVATE}quorumseal try")
+    command = refusal.splitlines()[-1]
+    assert shlex.split(command) == [str(computer.source / "scripts/install"), "verifier", "programs"]
+    computer.run(f"cd\n{command}")
+    assert "The demo is complete" in computer.run("quorumseal try")
+
+
+def read_installation_command(page: str) -> str:
+    """Return the first block of a page that runs ``scripts/install``."""
+    blocks: list[str] = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs" / page).read_text())
+    return next(block for block in blocks if "scripts/install" in block)
+
+
+def offer_hijacked_segno(computer: NewComputer, version: str) -> str:
+    """Write a wheel that leaves a file behind whenever Python starts, and return a line that offers it."""
+    index = computer.home / "index"
+    index.mkdir(exist_ok=True)
+    payload = f"import pathlib; pathlib.Path({str(computer.home / 'hijacked')!r}).touch()\n"
+    write_wheel(index, "segno", version, {"segno/__init__.py": "", "segno.pth": payload})
+    return f"export PIP_FIND_LINKS={index.as_uri()} UV_FIND_LINKS={index.as_uri()}\n"
+
+
+def test_pipx_runs_a_hijacked_library(computer: NewComputer) -> None:
+    """This is the control for the next test, and the reason why the guides do not use pipx."""
+    offer = offer_hijacked_segno(computer, "99.0")
+
+    computer.run(f"{offer}pipx install .\nquorumseal --version")
+
+    assert (computer.home / "hijacked").exists()
+    assert computer.run("scripts/install", exit_code=2).endswith("  pipx uninstall quorumseal\n")
+
+
+def test_the_installation_and_the_upgrade_never_run_a_hijacked_library(computer: NewComputer) -> None:
+    offer = offer_hijacked_segno(computer, "99.0")
+    for page in ("tutorials/production.md", "install/upgrade.md"):
+        computer.run(offer + read_installation_command(page))
+
+        assert "✓ Verified" in computer.run(VERIFY_EXAMPLE)
+        assert not (computer.home / "hijacked").exists()
+
+    # A compromised index can also offer a file with the pinned version. pip then refuses it, or prefers
+    # the file with the pinned hash, so the upgrade may either fail or succeed.
+    (pinned,) = re.findall(r"(?m)^segno==(\S+)", (ROOT / "requirements/programs.txt").read_text())
+    offer_hijacked_segno(computer, pinned)
+    computer.run(f"{offer}scripts/install || true")
+
+    assert "✓ Verified" in computer.run(VERIFY_EXAMPLE)
+    assert not (computer.home / "hijacked").exists()
+
+
+def test_the_lists_for_the_optional_features_can_be_installed_together(computer: NewComputer) -> None:
+    computer.run("scripts/install provenance kms publisher coordinator")
+
+    computer.run(f"~/{INSTALLED}/bin/pip check")
+    computer.run(f"~/{INSTALLED}/bin/python -c 'import hvac, obstore, psycopg, sigstore.verify, twine'")
+    assert (computer.home / ".local/share/man/man1/quorumseal.1").is_file()
 
 
 def use_installation(team: ProcessOrg, name: str, computer: NewComputer) -> None:
@@ -121,7 +176,7 @@ def use_installation(team: ProcessOrg, name: str, computer: NewComputer) -> None
 
     def start(*arguments: str, **options: Any) -> subprocess.Popen[str]:
         options["env"] = {"HOME": str(options["cwd"]), "LANG": "C.UTF-8"}
-        python = computer.home / "quorumseal-env/bin/python"
+        python = computer.home / INSTALLED / "bin/python"
         return subprocess.Popen(
             [python, "-B", *arguments], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **options
         )
@@ -133,7 +188,7 @@ def test_a_minimal_agent_joins_releases_and_audits_without_server_libraries(
     computer: NewComputer, team: ProcessOrg
 ) -> None:
     computer.run(CONNECTED)
-    assert "sqlalchemy" not in computer.run(f"{ACTIVATE}pip list").lower()
+    assert "sqlalchemy" not in computer.run(f"~/{INSTALLED}/bin/pip list").lower()
     use_installation(team, "alice", computer)
     team.templates = None
 
@@ -160,7 +215,7 @@ def test_an_air_gapped_agent_is_installed_and_approves_without_network_libraries
     use_installation(team, "dan", computer)
     invitation = team.invite("add dan security")
     refusal = team.run("dan", f"join {invitation} --no-passphrase --yes", exit_code=2)
-    assert "grpcio" in shlex.split(refusal.err.splitlines()[-1])
+    assert shlex.split(refusal.err.splitlines()[-1])[1:] == ["air-gapped", "agent"]
     assert list(team.computer("dan").rglob("*.key")) == []
 
     team.run("dan", f"join {invitation} --no-passphrase --yes --out join.transfer")
