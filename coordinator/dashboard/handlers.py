@@ -121,7 +121,7 @@ class PageHandlers:
             details = approvals.describe_excluded()
             if vetoes := vetoes_in(scope):
                 details.append(f"The period had {vetoes_text(vetoes)}.")
-            overview = list(summarize_exceptions(by_query))
+            overview = list(summarize_exceptions(by_query, approvals))
             gaps = []
         else:
             verdict = (Severity.UNKNOWN, "This period has too many releases to show")

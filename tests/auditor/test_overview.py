@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the result with which an audit starts, in the terminal, in the report, and on the dashboard."""
 
+import json
 import re
 from pathlib import Path
 
@@ -12,15 +13,16 @@ from quorumseal.record.finding_types import critical, warning
 from quorumseal.statements.notes import Report
 from signer_agent.review.log_findings import VETOED
 from tests.auditor.forced_entries import count_blocked_key
-from tests.auditor.harness import auditable_org, check, explained
+from tests.auditor.harness import auditable_org, check, explained, export_for_audit, run
 from tests.coordinator.dashboard.harness import showing
-from tests.harness.documents import DAY, revoked_keys, signer
+from tests.harness.documents import DAY, revoked_keys, signer, subject
 from tests.harness.findings import SCRIPT
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.rules.delivery_helpers import INDEX, SIGNERS, notes_with, report
 
 pytestmark = pytest.mark.slow
 VETO_FINDING = critical(VETOED, "carol vetoed this version")
+JANUARY = "--since 2024-01 --until 2024-01"
 RED = re.compile(r'class="[^"]*\b(critical|stop)\b')
 
 
@@ -132,6 +134,116 @@ def test_a_ratification_with_a_blocked_key_does_not_confirm_an_emergency() -> No
     org.block("dan", "alice bob")
 
     assert "Not confirmed: widget@1.0 (signed with a key that is now blocked)" in check(org).text
+
+
+def stolen_january(response: str) -> InMemoryOrg:
+    """Return an organization in which a thief approved in January, and was noticed in February."""
+    org = auditable_org()
+    before_theft = org.state.witness_state.head
+    org.release(by="bob dan")
+    org.wait(25 * DAY)
+    org.cosign_checkpoint()
+    org.block("dan", "alice bob")
+    if response == "revoked":
+        replace_key_of_dan(org, before_theft)
+    return org
+
+
+@pytest.mark.parametrize("response", ["blocked", "revoked"])
+def test_a_period_is_not_clean_if_its_release_depends_on_a_key_that_was_reported_later(response: str) -> None:
+    org = stolen_january(response)
+
+    answer = check(org, f"{JANUARY} --html report.html")
+    as_json = check(org, f"{JANUARY} --json")
+    run(f"audit export pack --log {export_for_audit(org)} {JANUARY}")
+    packed = json.loads(Path("pack/summary.json").read_text())
+    with showing(org) as pages:
+        dashboard = pages.get("/audit?since=2024-01&until=2024-01").text
+
+    assert answer.exit == as_json.exit == 3
+    assert as_json.json["done"] is False
+    for summary in (as_json.json, packed):
+        assert summary["not_confirmed"] == {"widget@1.0": f"signed with a key that is now {response}"}
+    for text in (answer.text, Path("report.html").read_text(encoding="utf-8"), dashboard):
+        assert "To explain: 1 release that depends on a blocked or revoked key" in text
+        assert "No exceptions were found" not in text
+    assert run(f"audit check pack --trust trust.json {JANUARY} --json").json["pack_differences"] == []
+
+
+def test_a_reapproval_makes_up_for_a_stolen_key_only_after_it_is_witnessed() -> None:
+    org = stolen_january("revoked")
+    org.approve(org.submit_request())
+    assert check(org, JANUARY).exit == 3
+
+    org.cosign_checkpoint()
+    answer = check(org, f"{JANUARY} --json")
+    assert answer.exit == 0
+    assert answer.json["not_confirmed"] == {}
+
+
+def test_an_emergency_does_not_hide_that_it_depends_on_a_blocked_key() -> None:
+    org = auditable_org()
+    org.release(action="break-glass", by="bob dan")
+    org.block("dan", "alice bob")
+
+    assert "Not confirmed: widget@1.0 (signed with a key that is now blocked)" in check(org).text
+
+
+def test_a_release_that_was_retired_later_is_not_confirmed_but_its_period_stays_clean() -> None:
+    org = auditable_org()
+    org.release()
+    org.wait(25 * DAY)
+    org.cosign_checkpoint()
+    org.change()  # A new log must inherit the releases that no earlier policy covers.
+    log = witnessed_log(origin="acme/2", by="log/2")
+    org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
+    org.log_key = "log/2"
+    org.cosign_checkpoint()
+
+    answer = check(org, JANUARY)
+
+    assert answer.exit == 0
+    assert "No exceptions were found" in answer.text
+    assert check(org, f"{JANUARY} --json").json["not_confirmed"] == {
+        "widget@1.0": "not inherited by a new log"
+    }
+
+
+def test_other_files_under_the_same_version_do_not_confirm_an_emergency() -> None:
+    org = auditable_org()
+    org.release(action="break-glass")
+    revocation = org.ceremony_state_of(org.release(action="revoke")).chain[-1].entry
+    org.release(artifacts=(subject(content=b"other"),), lifts=frozenset({revocation.digest}))
+
+    assert "0 of 1 release Not confirmed: widget@1.0 (emergency approvals only)" in check(org).text
+
+
+def test_an_open_ratification_does_not_change_why_an_emergency_is_not_confirmed() -> None:
+    org = auditable_org()
+    org.release(action="break-glass")
+    org.submit_request()
+
+    assert "Not confirmed: widget@1.0 (emergency approvals only)" in check(org).text
+
+
+def test_an_audit_that_lacks_findings_gets_no_check_mark() -> None:
+    org = auditable_org()
+    org.release()
+    assert check(org).out.startswith("✓ The only release had the required approvals\n")
+
+    org.attachments.clear()
+    assert check(org).out.startswith("? In this incomplete audit, the only release had")
+
+
+def test_no_release_is_confirmed_in_the_json_if_no_witness_vouches_for_the_log() -> None:
+    org = auditable_org()
+    org.approve(org.submit_request())
+
+    answer = check(org, "--json")
+
+    assert answer.exit == 7
+    assert answer.json["witnessed_until"] is None
+    assert answer.json["not_confirmed"] == {"widget@1.0": "not witnessed"}
 
 
 def test_an_unwitnessed_release_is_not_confirmed_and_the_audit_says_what_completes_it() -> None:

@@ -93,7 +93,8 @@ def test_every_period_has_the_same_exceptions_as_in_audit_check(
             rows = [row for rows in found["exceptions"].values() for row in rows]
             counts = "".join(re.findall("To explain: ([^<]*)", page.html))
             total = sum(int(count) for count in re.findall(r"\d+", counts))
-            assert total == sum(row["severity"] == "warning" for row in rows), period
+            with_lost_keys = sum("signed with a key" in reason for reason in found["not_confirmed"].values())
+            assert total == sum(row["severity"] == "warning" for row in rows) + with_lost_keys, period
             seen |= expected.keys()
     assert seen == {query.heading for query, _ in EXCEPTION_QUERIES.values()}
 
