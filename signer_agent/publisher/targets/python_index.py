@@ -88,13 +88,19 @@ class IndexReader:
     repository: Repository | None
 
     def compare(self, packages: Sequence[PackageFile]) -> Comparison:
-        """Download every file that has an approved file's name, and the version's stored requirements."""
+        """Compare the version's list of files, their bytes, and its stored requirements."""
         approved = {package.basefilename: package.sha2_digest for package in packages}
         response, page = self._fetch_page()
         listed = [file for file in page.files if file.name in approved]
 
-        served = set()
         differences = []
+        # An installer can prefer any other file of the version, such as a thief's wheel with a build tag.
+        others = {file.name for file in self._files_of_version(page)} - approved.keys()
+        if others:
+            names = ", ".join(sorted(others))[:_MAX_QUOTED_CHARS]
+            differences.append(f"These files are not among this target's files: {names!a}.")
+
+        served = set()
         release = None
         try:
             for file in listed:
@@ -137,7 +143,9 @@ class IndexReader:
             raise UnreadableIndexError(
                 f"The index responded with {status}, and not with a list of files. Check its URL."
             )
+        return self._files_of_version(page)
 
+    def _files_of_version(self, page: _ProjectPage) -> list[ListedFile]:
         version = canonicalize_version(self.version)
         return [file for file in page.files if _find_version(file.name) == version]
 

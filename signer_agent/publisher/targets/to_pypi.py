@@ -201,8 +201,8 @@ def _describe_differences(comparison: Comparison) -> str:
     lines = "".join(f"  {difference}\n" for difference in comparison.differences)
     return (
         f"The index has this version, and it differs from the approved release:\n{lines}"
-        "Treat the token as stolen until you know who put it there. "
-        "Delete the version at the index, and release a new version."
+        "Find out who uploaded it. If nobody in your team did, treat the token as stolen, and delete the "
+        "version at the index. Then release a new version, with all of its files in this target."
     )
 
 

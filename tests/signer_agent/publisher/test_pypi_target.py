@@ -61,6 +61,26 @@ def test_an_existing_file_with_other_bytes_stops_every_upload(index: PythonIndex
     assert index.files() == {"widget-1.0.0.tar.gz": b"malware"}
 
 
+@pytest.mark.parametrize("name", ["widget-1.0.0-1-py3-none-any.whl", "widget-1.0-py3-none-any.whl"])
+def test_another_file_of_the_version_stops_every_upload(
+    index: PythonIndex, tmp_path: Path, name: str
+) -> None:
+    """pip prefers a wheel with a build tag, and takes 1.0 for 1.0.0."""
+    (index.packages / name).write_text("malware")
+    result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), build_sdist(tmp_path))
+    assert result.exit == REFUSED, result.text
+    assert f"not among this target's files: '{name}'" in result.err
+    assert "If nobody in your team did, treat the token as stolen" in result.err
+    assert index.files() == {name: b"malware"}
+
+
+def test_files_of_other_versions_do_not_stop_an_upload(index: PythonIndex, tmp_path: Path) -> None:
+    for version in ("0.9.0", "1.0.0rc1", "1.0.0.post1"):
+        build_wheel(index.packages, version)
+    result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path))
+    assert result.exit == 0, result.text
+
+
 HOSTILE: dict[str, Callable[[Path], Path]] = {
     "another project": lambda at: build_wheel(at, name="gadget"),
     "an equivalent version": lambda at: build_wheel(at, "1.0"),
@@ -121,6 +141,26 @@ def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(
     assert result.exit == 67, result.text
     assert "has other bytes" in result.err, result.text
     assert "Authorization" not in "".join(requests)
+
+
+@pytest.mark.parametrize(("upload_scheme", "gets_token"), [("http", True), ("https", False)])
+def test_the_token_of_an_https_server_is_not_sent_to_that_server_over_http(
+    tmp_path: Path, upload_scheme: str, gets_token: bool
+) -> None:
+    wheel = build_wheel(tmp_path)
+    requests = list[str]()
+
+    def answer(head: str) -> list[bytes]:
+        requests.append(head)
+        if ".whl" in head:
+            return page(wheel.read_bytes())
+        return page(f'<a href="/{wheel.name}">'.encode())
+
+    with serving(answer) as place:
+        PythonIndex(f"{upload_scheme}://{place}/", tmp_path).log_in(tmp_path)
+        result = run_target(tmp_path, "pypi", "--index", f"http://{place}/simple/", "widget", wheel)
+    assert result.exit == 0, result.text
+    assert {"Authorization" in head for head in requests} == {gets_token}
 
 
 def test_an_index_that_is_laid_out_like_pypi_is_read_at_its_own_host(tmp_path: Path) -> None:
