@@ -41,11 +41,22 @@ fail_to() { # ACTION: Reports a failure of gh, which has just printed the reason
 }
 
 read_state() { # Sets $state to absent, draft, public, or immutable. An immutable release is public too.
-    # Only the list tells a missing release from a failed request, and shows whether several drafts share the tag.
+    # Only the list shows drafts, and whether several of them share the tag.
     state=$(gh api --paginate "repos/$repository/releases?per_page=100" --jq '.[] | select(.tag_name == env.TAG) |
         if .draft then "draft" elif .immutable then "immutable" else "public" end') || fail_to "list the releases"
-    state=${state:-absent}
     [[ $state != *$'\n'* ]] || fail "Several releases have the tag $TAG. $public Delete the drafts at GitHub. $retry"
+    [ -z "$state" ] || return 0
+
+    # GitHub's list sometimes omits published releases, so a release is absent only if its tag gets a 404 too.
+    if state=$(gh api "repos/$repository/releases/tags/$TAG" \
+        --jq 'if .immutable then "immutable" else "public" end' 2>"$scratch/errors"); then
+        return
+    elif grep -qF '(HTTP 404)' "$scratch/errors"; then
+        state=absent
+    else
+        cat "$scratch/errors" >&2
+        fail_to "look up the release $TAG"
+    fi
 }
 
 is_public() { [[ $state = public || $state = immutable ]]; }

@@ -15,7 +15,7 @@ from itertools import count
 from pathlib import Path
 from threading import Lock
 from typing import Any, Final
-from urllib.parse import parse_qs, unquote, urlsplit
+from urllib.parse import parse_qs, parse_qsl, unquote, urlsplit
 
 import pytest
 
@@ -154,6 +154,8 @@ class _Handler(QuietHandler):
         else:
             status, result = 401, {"message": "Bad credentials"}
         self.send_response(status)
+        if isinstance(result, list):
+            result = self._paginate(result)
         if not isinstance(result, bytes):
             self.send_header("Content-Type", "application/json")
             result = json.dumps(result).encode()
@@ -162,6 +164,16 @@ class _Handler(QuietHandler):
         self.wfile.write(result)
 
     do_POST = do_PATCH = do_DELETE = do_GET
+
+    def _paginate(self, releases: list[object]) -> list[object]:
+        """Return the requested page of a list, and send the link to the next page if there is one."""
+        query = dict(parse_qsl(urlsplit(self.path).query))
+        size = min(int(query.get("per_page", 30)), 100)
+        page = int(query.get("page", 1))
+        end = page * size
+        if end < len(releases):
+            self.send_header("Link", f'<{_RELEASES}?per_page={size}&page={page + 1}>; rel="next"')
+        return releases[end - size : end]
 
 
 @contextmanager

@@ -209,6 +209,36 @@ def test_a_withdrawal_deletes_only_its_version_and_can_be_repeated(
         assert list(github.releases.values()) == [other]
 
 
+def test_a_release_that_the_list_omits_is_still_deleted(target: Target, github: FakeGitHub) -> None:
+    github.add(DELIVERED)
+    github.intercept = lambda request: (200, []) if "/releases?" in request else None
+    check_result(target.withdraw(), 0)
+    assert github.public_files() is None
+
+
+def test_a_release_that_the_list_omits_is_not_created_again(target: Target, github: FakeGitHub) -> None:
+    release = github.add(DELIVERED)
+    github.intercept = lambda request: (200, []) if "/releases?" in request else None
+    result = target.deliver()
+    assert list(github.releases.values()) == [release]
+    check_result(result, 0)
+
+
+def test_a_failed_lookup_of_the_tag_is_not_a_withdrawal(target: Target, github: FakeGitHub) -> None:
+    github.intercept = lambda request: (502, {"message": "Down"}) if "/releases/tags/" in request else None
+    check_result(target.withdraw(), 1, "Down", "could not look up the release", "may still be public")
+
+
+def test_a_withdrawal_reads_every_page_of_the_list(target: Target, github: FakeGitHub) -> None:
+    for number in range(100):
+        github.add({}, tag_name=f"v2.{number}")
+    draft = github.add(DELIVERED, draft=True)
+    github.add(DELIVERED, tag_name="moved")
+
+    check_result(target.withdraw(), 76, "a tag other than v1.0.0")
+    assert draft not in github.releases.values()
+
+
 def test_a_deletion_without_effect_is_not_a_withdrawal(target: Target, github: FakeGitHub) -> None:
     github.add(DELIVERED)
     github.intercept = lambda request: (204, b"") if request.startswith("DELETE") else None
