@@ -141,6 +141,20 @@ def withdraw(connect: Connect, address: str) -> None:
     sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
 
 
+def _check_location(address: str) -> None:
+    """Refuse a repository that is not the target's location, because the receipt is about that location.
+
+    A publisher always sets the variable. An operator who attaches new proofs by hand signs no receipt.
+    """
+    location = os.getenv("QUORUMSEAL_LOCATION")
+    if location is not None and location != f"oci:{address}":
+        reason = (
+            f"The command names oci:{address}, but the target's location in the policy is "
+            f"{location or 'missing'}"
+        )
+        raise ImageError("image.no_target", reason, "Correct the target's commands in agent.toml.")
+
+
 def _marker(product: str, version: str) -> dict[str, str]:
     """Return the annotation of a release's attachments, which a withdrawal uses to spare all others."""
     return {"dev.quorumseal.release": f"{product}@{version}"}
@@ -352,6 +366,7 @@ def main(arguments: list[str]) -> int:
         )
 
     try:
+        _check_location(options.repository)
         if options.withdraw:
             withdraw(connect, options.repository)
         else:

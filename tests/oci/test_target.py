@@ -255,6 +255,28 @@ def test_the_policy_and_the_command_must_name_the_same_destination(publisher: Pu
     assert "has 0 images" in publisher.error
 
 
+@pytest.mark.parametrize(("location", "name"), [("oci:{host}/widget", "gadget"), ("", "widget")])
+def test_nothing_is_withdrawn_from_a_repository_that_is_not_the_targets_location(
+    publisher: Publisher, monkeypatch: pytest.MonkeyPatch, location: str, name: str
+) -> None:
+    publisher.release()
+    assert publisher.run() == 0
+
+    monkeypatch.setenv("QUORUMSEAL_LOCATION", location.format(host=publisher.registry.host))
+    assert publisher.run("1.0", "--withdraw", name=name) == target.REFUSED
+    assert "location in the policy" in publisher.error
+    assert not publisher.registry.heard
+
+
+def test_a_delivery_to_one_location_does_not_count_for_a_target_with_another(
+    publisher: Publisher, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publisher.release()
+    monkeypatch.setenv("QUORUMSEAL_LOCATION", "oci:mirror.acme.example/widget")
+    assert publisher.run() == target.REFUSED
+    assert not publisher.registry.heard
+
+
 def test_a_release_with_two_images_for_one_tag_is_refused(publisher: Publisher) -> None:
     second = (
         replace(subject, name=f"z/{subject.name}") for subject in publisher.site.push("b", name=STAGING)
