@@ -181,8 +181,13 @@ def test_a_revoked_stage_is_absent_only_after_a_maintainer_rejects_it(
 
 
 @pytest.mark.usefixtures("maintainer")
-def test_nobody_is_told_to_approve_a_stage_that_a_thief_created(tarball: Path) -> None:
+@pytest.mark.parametrize("has_own_stage", [False, True])
+def test_nobody_is_told_to_approve_a_stage_that_a_thief_created(tarball: Path, has_own_stage: bool) -> None:
     """The bytes are approved, but the stage could have other metadata, which the registry does not show."""
+    if has_own_stage:
+        earlier = build_tarball(tarball.parent, "0.9.1")
+        expect(deliver(earlier, "--stage", version="0.9.1"), AWAITS_PERSON, "npm stage approve")
+
     expect(run_program(tarball.parent, "npm", "stage", "publish", tarball), 0)
     expect(deliver(tarball, "--stage"), REFUSED, "npm stage reject")
     expect(look(tarball, "--stage"), GAVE_UP, "npm stage reject")
