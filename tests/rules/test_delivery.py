@@ -221,7 +221,57 @@ def test_delivery_waits_for_publish_after_a_key_rotation() -> None:
     org.change(signers=(*others, signer("carol/new", "security")))
     assert status(org, request) == "needs-publish policy-changed"
     assert publish(org, request) == OK
+    org.cosign_checkpoint()
     assert status(org, request) == "pending due"
+
+
+@pytest.mark.parametrize("origin", ["log.acme.example/1", "log.acme.example/2"], ids=["same log", "new log"])
+def test_a_delivery_waits_until_enough_witnesses_have_cosigned_the_policy(origin: str) -> None:
+    org = InMemoryOrg(**with_targets(), log=witnessed_log(threshold=2))
+    request = org.release(witness="alice bob")
+    org.change(log=witnessed_log(threshold=2, origin=origin))
+    assert publish(org, request) == OK
+    assert status(org, request) == "pending witness"
+    org.cosign_checkpoint("alice")
+    assert status(org, request) == "pending witness"
+    org.cosign_checkpoint("bob")
+    assert status(org, request) == "pending due"
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "expected"),
+    [
+        ("started refused", "refused refused"),
+        ("started failed started failed started failed", "needs-publish attempts"),
+    ],
+)
+def test_an_unwitnessed_policy_hides_no_failure(outcomes: str, expected: str) -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, outcomes)
+    org.change()
+    assert status(org, request) == expected
+
+
+@pytest.mark.parametrize(("manual", "reason"), [(None, "policy-changed"), (True, "manual")])
+def test_an_unwitnessed_policy_hides_no_missing_or_expired_go_ahead(manual: bool | None, reason: str) -> None:
+    org = publishing_org(manual=manual)
+    request = org.release()
+    org.change()
+    assert status(org, request) == f"needs-publish {reason}"
+    assert publish(org, request) == OK
+    assert status(org, request) == "pending witness"
+    org.wait(2 * HOUR + MINUTE)
+    assert status(org, request) == WINDOW_CLOSED
+
+
+def test_a_withdrawal_does_not_wait_for_witnesses_to_cosign_the_policy() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    org.change()
+    org.approve(org.submit_request(action="revoke"))
+    assert status(org, request) == "withdrawing due"
 
 
 @pytest.mark.parametrize(
