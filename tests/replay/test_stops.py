@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a stop is confirmed exactly if the agents that lack it can no longer act against it."""
+"""Tests that a stop is confirmed exactly if every publisher, every holder, and enough witnesses have it."""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -406,3 +406,22 @@ def test_receipts_that_overtake_a_cosignature_do_not_invalidate_it(org: InMemory
     assert report(org, request, "delivered", target=PYPI.name) == OK
     force_cosignature(org, note)
     assert due(org) == {}
+
+
+def test_a_stop_is_acknowledged_by_those_who_cosigned_it_unless_their_key_is_blocked(
+    org: InMemoryOrg,
+) -> None:
+    def acknowledged_by(stop: StoredEntry) -> frozenset[str]:
+        return org.state.stops.acknowledged_by(stop.position, org.state.policy, org.state.blocked)
+
+    STOPS["veto"](org)
+    veto = newest(org)
+    assert acknowledged_by(veto) == set()
+    org.cosign_checkpoint("alice bob pub")
+    assert acknowledged_by(veto) == {"alice", "bob", "pub"}
+
+    org.change(log=witnessed_log("alice bob carol dan"))
+    org.cosign_checkpoint("carol")
+    assert acknowledged_by(newest(org)) == {"carol"}
+    org.block("bob", "alice dan")
+    assert acknowledged_by(veto) == {"alice", "carol", "pub"}

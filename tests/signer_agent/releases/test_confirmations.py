@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what the commands say about the confirmation of a stop, and which exit codes they return."""
 
+import io
 import re
 from datetime import timedelta
 from typing import Any
@@ -11,6 +12,7 @@ from quorumseal.frozen import replace
 from quorumseal.messages.formatting import format_log_verification_code
 from quorumseal.rpc.transfer_files import write_transfer_file
 from quorumseal.rpc.transport import LogPage
+from quorumseal.terminal.screen import Screen
 from signer_agent.releases import confirmations
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT
@@ -28,7 +30,8 @@ APPROVE = f"approve widget@1.0 {ARTIFACT} --yes"
 WAIT = "wait --confirmed --timeout 0"
 SERVER = witnessed_log("ci")
 """A log whose only witness is a machine."""
-CONFIRMED = "✓ Confirmed. The coordinator can no longer ignore"
+CONFIRMED = "✓ Confirmed:"
+EVERY_STOP = "every rejection, hold, revocation, and policy in the current log"
 
 
 def submit_policy(people: CliOrg, monkeypatch: pytest.MonkeyPatch, **changes: Any) -> CommandResult:
@@ -69,6 +72,36 @@ def test_the_screen_says_if_some_of_those_who_are_missing_would_do(people: CliOr
     assert "Any 2 of these 3 would be enough." in people.run("dan", VETO).text
 
 
+@pytest.mark.policy(log=witnessed_log("alice bob carol dan", 3), **with_targets(PYPI))
+@pytest.mark.parametrize("is_blocked", [False, True])
+def test_a_confirmation_names_only_the_agents_that_have_the_stop(people: CliOrg, is_blocked: bool) -> None:
+    people.org.submit_request()
+    people.run("carol", VETO, exit_code=5)
+    for name in "alice", "dan", "pub", "rita":  # Rita has the veto too, but her agent cosigns nothing.
+        people.agent_factory.synced(name)
+    if is_blocked:
+        people.agent_factory.synced("bob")
+        people.org.block("bob", "alice dan")
+    assert people.run("carol", WAIT).text == f"{CONFIRMED} alice, carol, dan, and pub have {EVERY_STOP}."
+
+
+def test_a_confirmation_ends_a_long_list_with_a_count(people: CliOrg) -> None:
+    report = confirmations.StopReport(subject="your veto", acknowledged_by=frozenset("abcdefghijkl"))
+    printed = io.StringIO()
+    report.draw(Screen(printed), people.agent_factory.synced("carol"))
+    assert printed.getvalue() == f"{CONFIRMED} a, b, c, d, e, f, g, and 5 more have your veto.\n"
+
+
+@pytest.mark.policy(log=witnessed_log("carol"), release_keys=listing())
+def test_a_signing_host_is_named_as_having_only_the_policy(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.release_key.policy_receipts.fetch_unconfirmed_keys", lambda *_: [])
+    people.org.change()
+    host = "the signing host for widget has the current policy"
+    assert people.run("carol", WAIT).text == f"{CONFIRMED} carol has {EVERY_STOP}, and {host}."
+
+
 @pytest.mark.policy(log=SERVER)
 @pytest.mark.parametrize(
     ("who", "command", "subject"),
@@ -104,7 +137,8 @@ def test_the_wait_ends_as_soon_as_the_stop_is_confirmed(
     monkeypatch.delenv(confirmations.NO_WAIT_VARIABLE)
     people.org.submit_request()
     people.link.change_page = cosign_during_the_wait
-    assert f"✓ You vetoed widget 1.0. {CONFIRMED} your veto." in people.run("carol", VETO).text
+    text = people.run("carol", VETO).text
+    assert f"✓ You vetoed widget 1.0. {CONFIRMED} alice, bob, and carol have your veto." in text
     assert people.link.calls.count("wait") == 2
 
 
@@ -126,7 +160,7 @@ def test_an_ordinary_release_waits_for_nothing_even_while_a_stop_is_unconfirmed(
 def test_list_names_the_stop_that_is_unconfirmed_rather_than_the_newest(people: CliOrg) -> None:
     people.org.change()
     people.org.submit_request()
-    assert CONFIRMED in people.run("carol", VETO).text
+    assert f"{CONFIRMED} carol has your veto." in people.run("carol", VETO).text
     assert "the signing host for widget has not received the new policy." in people.run("carol", "list").text
 
 
@@ -183,7 +217,8 @@ def test_submit_reports_the_result_of_an_air_gapped_veto(people: CliOrg, is_too_
     text = people.run("alice", "submit veto.transfer", exit_code=5).text
     assert "ci has not received carol's veto of widget 1.0." in text
     people.agent_factory.synced("ci")
-    assert f"{CONFIRMED} carol's veto of widget 1.0." in people.run("alice", "submit veto.transfer").text
+    text = people.run("alice", "submit veto.transfer").text
+    assert f"{CONFIRMED} ci has carol's veto of widget 1.0." in text
 
 
 @pytest.mark.policy(log=SERVER)
@@ -258,7 +293,7 @@ def test_all_holders_confirm_a_policy_for_their_key_without_a_receipt(
     people.run("ci", "list")
     people.run("bob", WAIT, exit_code=5)
     people.run("rita", "list")
-    assert CONFIRMED in people.run("bob", WAIT).text
+    assert people.run("bob", WAIT).text == f"{CONFIRMED} bob, ci, and rita have {EVERY_STOP}."
 
 
 @pytest.mark.policy(log=witnessed_log(threshold=2))
@@ -276,10 +311,24 @@ def test_replacing_enough_witnesses_warns_of_old_trust_files_and_lost_stops(
     lost = f"! Earlier stops may be lost. Have every member compare this verification code: {code}"
     assert (old_users in result.text) == is_weak_for_old_users
     assert (lost in result.text) == is_weak_for_old_users
-    assert ("! " in result.text) == is_weak_for_old_users
+    assert result.text.count("! ") == (3 if is_weak_for_old_users else 1)
+    removed = "alice and carol" if is_weak_for_old_users else "alice"
+    assert f'! Have {removed} run "quorumseal policy show", and check that "Witnesses" no' in result.text
     assert result.exit == 0
     # Otherwise, "Ask them to run" would seem to refer to the users.
     assert re.search("Tell them directly[^!]*Ask them to run", result.text)
+
+
+def test_a_witness_that_leaves_the_team_is_not_asked_to_check_its_policy(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    people.org.change(log=witnessed_log("alice bob carol dan"))
+    agents = tuple(agent for agent in SETTINGS.agents if agent.name != "dan")
+    signers = tuple(listed for listed in POLICY.signers if listed.name != "dan")
+    notes = replace(SETTINGS, agents=agents).to_json()
+    text = submit_policy(people, monkeypatch, signers=signers, notes=notes, log=witnessed_log()).text
+    assert "Users with an older trust file still accept dan as a witness." in text
+    assert "policy show" not in text
 
 
 @pytest.mark.policy(log=SERVER, **with_targets(PYPI, veto_window=timedelta(0)))
@@ -296,7 +345,7 @@ def test_one_policy_replaces_a_destroyed_witness_and_a_break_glass_release_compl
 
 @pytest.mark.policy(log=SERVER, **with_targets(PYPI))
 def test_a_new_organization_has_nothing_to_confirm_although_its_publisher_never_ran(people: CliOrg) -> None:
-    assert CONFIRMED in people.run("alice", WAIT).text
+    assert people.run("alice", WAIT).text.startswith("✓ There is nothing to confirm, because the log has no")
     assert "onfirm" not in people.run("alice", "list").text
 
 

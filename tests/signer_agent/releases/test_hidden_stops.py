@@ -165,7 +165,7 @@ def test_a_stop_that_is_withheld_from_the_publisher_is_an_error(
     assert result.exit == 5
     assert "Not confirmed yet: pub has not received" in result.text
     people.run("pub", "agent run --once")
-    assert "Confirmed." in people.run("bob", WAIT).text
+    assert "Confirmed:" in people.run("bob", WAIT).text
 
 
 @pytest.mark.policy(**with_threshold_keys(widget="dan rita"), log=witnessed_log("bob"))

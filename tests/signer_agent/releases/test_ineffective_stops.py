@@ -110,7 +110,7 @@ def test_a_late_veto_fails_only_its_signers_wait_and_is_named_to_everyone_else(
 
     shown = people.run("bob", WAIT).text
     assert shown.startswith("! An objection did not stop widget@1.0")
-    assert "can no longer ignore any other rejection" in shown
+    assert "every rejection, hold, revocation, and policy in the current log." in shown
     assert shown.endswith("quorumseal show widget@1.0")
     assert "quorumseal revoke" not in shown
     assert people.run("bob", f"{WAIT} --json").json["too_late"] == ["widget@1.0"]
@@ -151,7 +151,7 @@ def test_wait_keeps_waiting_while_a_revocation_collects_its_approvals(people: Cl
 
     people.link.calls = []
     people.link.change_page = approve_meanwhile
-    assert "Confirmed." in people.run("carol", "wait --confirmed --timeout 60s").text
+    assert "Confirmed:" in people.run("carol", "wait --confirmed --timeout 60s").text
 
 
 def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_valid(people: CliOrg) -> None:
@@ -241,7 +241,7 @@ def test_a_submitted_approval_of_a_vetoed_release_is_not_a_stop(people: CliOrg) 
     people.link.is_down = False
     people.run("carol", VETO)
     people.run("carol", "submit in.transfer", exit_code=None)
-    assert "Confirmed." in people.run("carol", WAIT).text
+    assert "Confirmed:" in people.run("carol", WAIT).text
 
 
 @pytest.mark.policy(log=witnessed_log())
