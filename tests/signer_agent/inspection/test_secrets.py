@@ -6,13 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.cli.main import main
 from quorumseal.record.finding_types import Finding, read_findings, write_findings
 from signer_agent.inspection.findings import merge_findings
 from signer_agent.inspection.formats.source_code import scan_addresses
 from signer_agent.inspection.inventory import Inventory
 from tests.signer_agent.inspection.archives import entry, tar
 from tests.signer_agent.inspection.inventories import Files, deb, jar, npm, sdist
-from tests.signer_agent.inspection.samples import change_of, findings_of, read
+from tests.signer_agent.inspection.samples import change_of, findings_of, read, write_versions
 
 
 def source(files: dict[str, str]) -> Inventory:
@@ -147,3 +148,12 @@ def test_the_diff_shows_a_login_in_full_and_marks_its_line_as_a_new_address(tmp_
     (line,) = change.files[0].lines
     assert line.text == code
     assert [finding.code for finding in line.warnings] == ["new-address"]
+
+
+def test_the_json_output_of_compare_masks_a_login(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    setup = entry("d/setup.py", "")
+    requirements = entry("d/requirements.txt", "-i https://alice:hunter2@index.example")
+
+    main(["compare", "--json", *write_versions(tmp_path, tar(setup), tar(setup, requirements), ".tar")])
+
+    assert "+ -i https://MASKED@index.example" in capsys.readouterr().out
