@@ -19,13 +19,15 @@ from urllib.parse import unquote, urljoin, urlsplit
 import requests
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
-from packaging.utils import canonicalize_version, parse_sdist_filename, parse_wheel_filename
+from packaging.utils import canonicalize_name, canonicalize_version
+from packaging.version import InvalidVersion, Version
 from twine.package import PackageFile
 from twine.repository import Repository
 
 _TIMEOUT_SECONDS: Final = 60
 _MAX_REDIRECTS: Final = 5
 _MAX_QUOTED_CHARS: Final = 200
+_SOURCE_SUFFIX: Final = re.compile(r"\.(?:zip|t[bglx]z|tar(?:\.\w+)?)\Z")
 _PROJECT_LIST: Final = re.compile(
     rb"pypi:repository-version|<title>[^<]*(simple (index|list)|links for)", re.IGNORECASE
 )
@@ -137,7 +139,7 @@ class IndexReader:
         if status == HTTPStatus.NOT_FOUND:
             is_index = _is_project_list(self._fetch(f"{self.url}/"))
         else:
-            has_packages = any(_find_version(file.name) for file in page.files)
+            has_packages = any(_find_version(file.name, self.project) for file in page.files)
             is_index = has_packages or "pypi:repository-version" in page.meta
         if not is_index:
             raise UnreadableIndexError(
@@ -147,7 +149,7 @@ class IndexReader:
 
     def _files_of_version(self, page: _ProjectPage) -> list[ListedFile]:
         version = canonicalize_version(self.version)
-        return [file for file in page.files if _find_version(file.name) == version]
+        return [file for file in page.files if _find_version(file.name, self.project) == version]
 
     def _fetch(self, url: str, *, allow_redirects: bool = False) -> requests.Response:
         """Start a download. The token goes only to the upload server, because a link can name any host."""
@@ -221,13 +223,18 @@ def _is_same_server(url: str, other: str) -> bool:
     return urlsplit(url)[:2] == urlsplit(other)[:2]
 
 
-def _find_version(file_name: str) -> str | None:
-    try:
-        if file_name.endswith(".whl"):
-            return canonicalize_version(parse_wheel_filename(file_name)[1])
-        return canonicalize_version(parse_sdist_filename(file_name)[1])
-    except ValueError:
-        return None
+def _find_version(file_name: str, project: str) -> str | None:
+    """Return the version in a file's name, which pip also reads from names that the standards forbid."""
+    parts = _SOURCE_SUFFIX.sub("", file_name).split("-")
+    for count in range(1, len(parts)):
+        if canonicalize_name("-".join(parts[:count])) != canonicalize_name(project):
+            continue
+
+        # In a wheel's name, tags follow the version. In other names, the version can contain a hyphen.
+        version = parts[count] if file_name.endswith(".whl") else "-".join(parts[count:])
+        with suppress(InvalidVersion):
+            return canonicalize_version(Version(version))
+    return None
 
 
 def _compare_requirements(release: requests.Response, packages: Sequence[PackageFile]) -> list[str]:

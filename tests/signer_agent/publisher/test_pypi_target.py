@@ -61,11 +61,19 @@ def test_an_existing_file_with_other_bytes_stops_every_upload(index: PythonIndex
     assert index.files() == {"widget-1.0.0.tar.gz": b"malware"}
 
 
-@pytest.mark.parametrize("name", ["widget-1.0.0-1-py3-none-any.whl", "widget-1.0-py3-none-any.whl"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "widget-1.0.0-1-py3-none-any.whl",
+        "widget-1.0-py3-none-any.whl",
+        "widget-1.0.0.tgz",
+        "Widget-1.0.tar.bz2",
+    ],
+)
 def test_another_file_of_the_version_stops_every_upload(
     index: PythonIndex, tmp_path: Path, name: str
 ) -> None:
-    """pip prefers a wheel with a build tag, and takes 1.0 for 1.0.0."""
+    """pip prefers a wheel with a build tag, takes 1.0 for 1.0.0, and accepts obsolete archive formats."""
     (index.packages / name).write_text("malware")
     result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), build_sdist(tmp_path))
     assert result.exit == REFUSED, result.text
