@@ -17,13 +17,8 @@ from typing import TYPE_CHECKING
 if sys.version_info < (3, 11):  # noqa: UP036 - pip checks the version, but a checkout can run without pip
     import shlex
 
-    python = shlex.quote(sys.executable)
-    source = shlex.quote(__path__[0].rpartition("quorumseal")[0])
-    # The command leaves the current directory, in which Python would find a downloaded pip.py.
-    sys.stderr.write(
-        "Quorumseal needs Python 3.11 or later, and this command installs both:\n"
-        f"  (cd / && {python} -m pip install uv && {python} -m uv tool install --python '>=3.11' {source})\n"
-    )
+    script = shlex.quote(__path__[0].rpartition("quorumseal")[0] + "scripts/install")
+    sys.stderr.write(f"Quorumseal needs Python 3.11 or later. To look for it and install, run:\n  {script}\n")
     sys.exit(2)
 
 from quorumseal.errors import QuorumsealError

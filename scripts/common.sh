@@ -16,7 +16,7 @@ find_python() {
         fi
     done
     stop "Quorumseal needs Python 3.11 or later, which this command downloads if you run it in $PWD:" \
-        "python3 -m pip install uv && python3 -m uv venv --clear --seed --python '>=3.11' .venv"
+        "python3 -m pip install --require-hashes -r requirements/uv.txt && python3 -m uv venv --clear --seed --python '>=3.11' .venv"
 }
 
 # Debian and Ubuntu ship ensurepip in a separate package.

@@ -82,7 +82,7 @@ def install_command(*arguments: str) -> str:
         # No list pins a cloud provider's own library, so pip adds it once the list "kms" is installed.
         needs_pip = "kms" in lists and _CLOUD_KMS_PACKAGES.issuperset(arguments)
         if not needs_pip:
-            return _install_script_command(lists, arguments)
+            return _install_script_command(arguments)
 
     source = os.path.realpath(os.path.join(__file__, "../../.."))
     script = os.path.join(source, "scripts", "environment")
@@ -131,18 +131,13 @@ def _read_installed_lists() -> list[str]:
         return []
 
 
-def _install_script_command(installed_lists: list[str], packages: tuple[str, ...]) -> str:
-    # The script installs only the lists that it is given, so the command repeats the installed ones.
-    lists = list(installed_lists)
+def _install_script_command(packages: tuple[str, ...]) -> str:
+    source = os.path.realpath(os.path.join(sys.prefix, "quorumseal-source"))
+    script = shell_quote(os.path.join(source, "scripts", "install"))
     for name, pinned_packages in _PINNED_LISTS.items():
         if pinned_packages.issuperset(packages):
-            if name not in lists:
-                lists.append(name)
-            break
-
-    source = os.path.realpath(os.path.join(sys.prefix, "quorumseal-source"))
-    script = os.path.join(source, "scripts", "install")
-    return " ".join(shell_quote(word) for word in [script, *lists])
+            return f"{script} {name}"
+    return script
 
 
 def _list_program_directories() -> list[str]:

@@ -2,6 +2,7 @@
 """What is too new, too old or somebody else's is refused with the step that helps, and nothing is changed."""
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -86,7 +87,7 @@ def test_an_unsupported_python_version_exits_with_installation_advice() -> None:
     sentence, command = ended.stderr.splitlines()
     assert ended.returncode == 2
     assert "needs Python 3.11 or later" in sentence
-    assert "uv tool install --python '>=3.11' " in command
+    assert Path(shlex.split(command)[0]).samefile(Path(__file__).parents[2] / "scripts/install")
 
 
 @pytest.mark.parametrize("file", ["coordinator.py", "coordinator/__init__.py"])

@@ -210,7 +210,10 @@ def test_an_upgrade_spares_a_running_agent_and_uninstalling_leaves_nothing(tmp_p
         assert agent.stdout.readline() == "started\n"
         computer.pin(computer.offer("the second library"))
 
-        assert "restart it" in computer.install()
+        (computer.source / "requirements/kms.txt").touch()
+        output = computer.install("kms")
+        assert "pinned libraries (agent kms)" in output
+        assert "restart it" in output
 
         assert agent.communicate()[0] == "quorumseal with the first library\n"
     assert computer.run(computer.program) == "quorumseal with the second library\n"

@@ -115,7 +115,7 @@ def test_a_minimal_verifier_verifies_and_says_how_to_get_the_demo(computer: NewC
     assert list(computer.temporary.glob("quorumseal-try-*")) == []
 
     command = refusal.splitlines()[-1]
-    assert shlex.split(command) == [str(computer.source / "scripts/install"), "verifier", "programs"]
+    assert shlex.split(command) == [str(computer.source / "scripts/install"), "programs"]
     computer.run(f"cd\n{command}")
     assert "The demo is complete" in computer.run("quorumseal try")
 

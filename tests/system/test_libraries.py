@@ -113,23 +113,25 @@ def pretend_installed_by_script(root: Path, lists: str, monkeypatch: pytest.Monk
 @pytest.mark.parametrize(
     ("installed", "arguments", "suggested"),
     [
-        ("verifier", "grpcio jinja2", "verifier agent"),
-        ("agent", "segno", "agent programs"),
-        ("provenance", "twine", "provenance publisher"),
-        ("programs", "obstore", "programs coordinator"),
-        ("programs", "psycopg[binary]", "programs coordinator"),
-        ("programs", "securesystemslib[vault]", "programs kms"),
-        ("programs", "securesystemslib[awskms]", "programs kms"),
+        ("verifier", "grpcio jinja2", "agent"),
+        ("agent", "segno", "programs"),
+        ("provenance", "twine", "publisher"),
+        ("programs", "obstore", "coordinator"),
+        ("programs", "psycopg[binary]", "coordinator"),
+        ("programs", "securesystemslib[vault]", "kms"),
+        ("programs", "securesystemslib[awskms]", "kms"),
         ("kms", "securesystemslib[vault]", "kms"),
-        ("verifier", "--upgrade --only-binary :all: cryptography", "verifier"),
+        ("verifier", "--upgrade --only-binary :all: cryptography", ""),
     ],
 )
-def test_a_pinned_installation_suggests_the_script_with_its_own_lists_and_the_missing_one(
+def test_a_pinned_installation_suggests_the_script_with_the_missing_list(
     installed: str, arguments: str, suggested: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pretend_installed_by_script(tmp_path, installed, monkeypatch)
 
-    assert libraries.install_command(*arguments.split()) == f"'/my source/scripts/install' {suggested}"
+    assert (
+        libraries.install_command(*arguments.split()) == f"'/my source/scripts/install' {suggested}".strip()
+    )
 
 
 def test_a_pinned_installation_suggests_pip_for_a_cloud_providers_library(
