@@ -27,7 +27,7 @@ from twine.repository import Repository
 _TIMEOUT_SECONDS: Final = 60
 _MAX_REDIRECTS: Final = 5
 _MAX_QUOTED_CHARS: Final = 200
-_SOURCE_SUFFIX: Final = re.compile(r"\.(?:zip|t[bglx]z|tar(?:\.\w+)?)\Z")
+_SOURCE_SUFFIX: Final = re.compile(r"\.(?:zip|t[bglx]z|tar(?:\.\w+)?)\Z", re.IGNORECASE)
 _PROJECT_LIST: Final = re.compile(
     rb"pypi:repository-version|<title>[^<]*(simple (index|list)|links for)", re.IGNORECASE
 )
@@ -75,7 +75,7 @@ class _ProjectPage(HTMLParser):
             self.meta[attributes.get("name")] = attributes.get("content")
         if tag == "a" and attributes.get("href"):
             url = urljoin(self._url, attributes["href"])
-            name = unquote(urlsplit(url).path).rpartition("/")[2]
+            name = unquote(urlsplit(url).path.rstrip("/")).rpartition("/")[2]
             requires_python = attributes.get("data-requires-python") or ""
             self.files.append(ListedFile(name, url, "data-yanked" in attributes, requires_python))
 

@@ -86,17 +86,20 @@ def test_requirements_that_no_approved_file_has_are_never_delivered(
     assert "POST" not in index.methods
 
 
+@pytest.mark.parametrize(
+    "name", ["widget-1.0.0-1-py3-none-any.whl", "widget-1.0.0.TAR.gz", "widget-1.0.zip/"]
+)
 def test_another_file_that_a_cache_hid_during_the_upload_is_not_delivered(
-    index: FakePyPI, tmp_path: Path
+    index: FakePyPI, tmp_path: Path, name: str
 ) -> None:
-    index.files["widget-1.0.0-1-py3-none-any.whl"] = b"malware"
+    index.files[name] = b"malware"
     index.is_hidden = True
     assert deliver(tmp_path).exit == 75
 
     index.is_hidden = False
     result = deliver(tmp_path, QUORUMSEAL_CHECK="1")
     assert result.exit == 67, result.text
-    assert "not among this target's files: 'widget-1.0.0-1-py3-none-any.whl'" in result.err
+    assert f"not among this target's files: '{name.rstrip('/')}'" in result.err
 
 
 @pytest.mark.parametrize(("attributes", "code"), [('data-requires-python="&lt;3"', 67), ("data-yanked", 76)])
