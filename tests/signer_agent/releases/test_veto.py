@@ -133,8 +133,21 @@ def test_files_are_unchanged_if_they_were_requested_before_a_persons_second_veto
     findings = people.run("alice", "review widget@1.0 --json").json["findings"]
     (finding,) = [finding for finding in findings if finding["code"] == "vetoed-version"]
     assert finding["severity"] == "critical"
-    assert finding["message"] == "dan vetoed this version, and some of these files have not changed since"
-    assert finding["details"] == ["Malware.", "Unfixed."]
+    assert finding["message"] == "dan vetoed this version, and 1 file has not changed since"
+    assert finding["details"] == ["Malware.", "Unfixed.", f"Unchanged: {ARTIFACT}"]
+
+
+def test_the_finding_about_a_veto_names_only_the_files_that_have_not_changed(people: CliOrg) -> None:
+    wheel = subject("widget.whl", b"wheel")
+    people.org.submit_request(artifacts=(subject("widget.tgz", b"with a secret"), wheel))
+    people.run("dan", VETO)
+    people.org.submit_request(artifacts=(subject("widget.tgz", b"without it"), wheel))
+
+    findings = people.run("alice", "review widget@1.0 --json").json["findings"]
+
+    (finding,) = [finding for finding in findings if finding["code"] == "vetoed-version"]
+    assert finding["severity"] == "critical"
+    assert finding["details"] == ["Malware.", "Unchanged: widget.whl"]
 
 
 @pytest.mark.parametrize(("objector", "noun"), [("dan", "veto"), ("bob", "rejection")])
@@ -328,7 +341,7 @@ def test_unchanged_files_are_critical_in_another_letter_case(people: CliOrg) -> 
 
     refusal = people.refused("alice", f"approve widget@1.0-rc1 {ARTIFACT} --yes")
 
-    assert "some of these files have not changed since" in refusal.text
+    assert "1 file has not changed since" in refusal.text
 
 
 def test_an_unsent_veto_and_its_reason_outlive_the_replica(people: CliOrg) -> None:
