@@ -23,6 +23,7 @@ from signer_agent.inspection.diff.model import (
     CAVEAT,
     INCOMPLETE_FILES,
     NOTABLE_PIECES,
+    SAME_CHANGE,
     ChangedFile,
     DiffLine,
     ReleaseDiff,
@@ -36,20 +37,22 @@ class _FileLink(Frozen):
     """A row of the file list."""
 
     file: ChangedFile
-    path: str
-    """The file's name inside its package."""
+    summary: str
     number: int
-    """The file's position in the diff, starting at 1."""
+    """The position of the file's section in the diff, starting at 1."""
 
 
 def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], request: object = None) -> None:
     """Write a page that only its owner can read. In a review, ``request`` is a ``RequestView``."""
     known_codes = {finding.code for finding in findings if finding.is_warning}
     shown = fit_to_page(change)
+    sections = shown.sections
     page = render_standalone(
         "review",
         change=shown,
-        file_list=_group_by_package(shown.files),
+        sections=sections,
+        file_list=_group_by_package(sections),
+        same_change=SAME_CHANGE,
         summary=change.summary,
         incomplete_names={file.name for file in shown.incomplete_files},
         incomplete_heading=INCOMPLETE_FILES,
@@ -67,18 +70,16 @@ def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], requ
         file.write(page)
 
 
-def _group_by_package(files: Sequence[ChangedFile]) -> dict[str, list[_FileLink]]:
+def _group_by_package(sections: Sequence[Sequence[ChangedFile]]) -> dict[str, list[_FileLink]]:
     """Return the file list by package name, which is empty if the release has only one package.
 
     The groups and their rows keep the order of the diff, so the list starts with the worst warning.
     """
     groups: dict[str, list[_FileLink]] = {}
-    for number, file in enumerate(files, start=1):
-        if file.is_labeled:
-            package, _, path = file.name.partition(": ")
-        else:
-            package, path = "", file.name
-        groups.setdefault(package, []).append(_FileLink(file=file, path=path, number=number))
+    for number, section in enumerate(sections, start=1):
+        summary = section[0].summary
+        for file in section:
+            groups.setdefault(file.package, []).append(_FileLink(file=file, summary=summary, number=number))
     return groups
 
 

@@ -5,19 +5,22 @@ Every line from a file is printed after a vertical bar, and that character is es
 A malicious file therefore cannot imitate Quorumseal's own output.
 """
 
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from io import StringIO
 from itertools import groupby
-from typing import Final
+from typing import Final, NamedTuple
 
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 from signer_agent.inspection.diff.model import (
     CAVEAT,
     INCOMPLETE_FILES,
     NOTABLE_PIECES,
+    SAME_CHANGE,
     ChangedFile,
     DiffLine,
     ReleaseDiff,
@@ -30,8 +33,16 @@ _COLORS: Final = {"+": "94", "-": "2"}
 """Added lines are blue instead of the usual green, because green is reserved for verified facts."""
 
 
+class _Row(NamedTuple):
+    """A line that names a file, in the file list or above a change."""
+
+    file: ChangedFile
+    name: str
+    summary: str
+
+
 def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
-    """Return the terminal output for a diff: a summary, the warnings, a file list, and then each file."""
+    """Return the terminal output for a diff: a summary, the warnings, a file list, and each change."""
     text = StringIO()
     screen = Screen(text, style)
     screen.say(change.severity, f"{visible(change.title)}: {change.summary}")
@@ -43,21 +54,37 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
         for file in incomplete:
             screen.say(file.severity, file.quoted_name, indent=GAP * 2)
 
-    if len(change.files) > 1:
-        _draw_file_list(screen, change, style)
-    for file in change.files:
+    sections = change.sections
+    if len(sections) > 1:
+        _draw_file_list(screen, sections, style)
+    for section in sections:
         screen.line()
-        _draw_file(text, file, style)
+        _draw_section(text, section, style)
 
     return text.getvalue() + "\n"
 
 
-def _draw_file_list(screen: Screen, change: ReleaseDiff, style: OutputStyle) -> None:
-    for heading, files in groupby(change.files, key=_choose_heading):
+def _draw_file_list(screen: Screen, sections: Sequence[Sequence[ChangedFile]], style: OutputStyle) -> None:
+    rows = [row for section in sections for row in _list_rows(section)]
+    for heading, group in groupby(rows, key=lambda row: _choose_heading(row.file)):
         screen.line()
         screen.line(heading)
-        for file in files:
-            _draw_name(screen, file, style, indent=GAP)
+        for row in group:
+            _draw_name(screen, row, style, indent=GAP)
+
+
+def _list_rows(section: Sequence[ChangedFile]) -> Iterator[_Row]:
+    """Yield a row of the file list for each path, so that a harmless name cannot stand for another one."""
+    by_path = defaultdict[str, list[ChangedFile]](list)
+    for file in section:
+        by_path[file.path.removeprefix("src/")].append(file)
+
+    summary = section[0].summary
+    for path, copies in by_path.items():
+        if len(copies) == 1:
+            yield _Row(copies[0], copies[0].quoted_name, summary)
+        else:
+            yield _Row(copies[0], quote_untrusted_name(path), f"{len(copies)} copies, {summary}")
 
 
 def _choose_heading(file: ChangedFile) -> str:
@@ -68,9 +95,13 @@ def _choose_heading(file: ChangedFile) -> str:
     return "Files"
 
 
-def _draw_file(text: StringIO, file: ChangedFile, style: OutputStyle) -> None:
+def _draw_section(text: StringIO, section: Sequence[ChangedFile], style: OutputStyle) -> None:
     screen = Screen(text, style)
-    _draw_name(screen, file, style)
+    file, *copies = section
+    _draw_name(screen, _Row(file, file.quoted_name, file.summary), style)
+    for copy in copies:
+        _draw_name(screen, _Row(copy, copy.quoted_name, SAME_CHANGE), style)
+
     for severity, message in file.remarks:
         screen.say(severity, visible(message, limit=len(message)), indent=GAP)
 
@@ -92,10 +123,9 @@ def _draw_file(text: StringIO, file: ChangedFile, style: OutputStyle) -> None:
                 screen.say(finding.severity, visible(finding.message), indent=GAP)
 
 
-def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle, *, indent: str = "") -> None:
-    name = file.quoted_name
-    room = style.width - len(indent + GAP) - columns(name) - len(file.summary)
-    screen.say(file.severity, name + " " * max(room, len(GAP)) + file.summary, indent=indent)
+def _draw_name(screen: Screen, row: _Row, style: OutputStyle, *, indent: str = "") -> None:
+    room = style.width - len(indent + GAP) - columns(row.name) - len(row.summary)
+    screen.say(row.file.severity, row.name + " " * max(room, len(GAP)) + row.summary, indent=indent)
 
 
 def _draw_line(line: DiffLine, style: OutputStyle) -> str:

@@ -16,6 +16,7 @@ from quorumseal.terminal.layout import OutputStyle, columns
 from signer_agent.inspection.contents import changed_files
 from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
+from signer_agent.inspection.diff.page import write_page
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff.worker import read_release
 from signer_agent.inspection.inspector_runner import Baseline
@@ -284,8 +285,47 @@ def test_identical_changes_are_shown_once_and_code_comes_before_tests_and_metada
         ("widget-1.1.tar.gz: PKG-INFO", None),
         ("widget-1.1.whl: widget.dist-info/METADATA", "widget-1.1.tar.gz: PKG-INFO"),
     ]
-    text = draw_terminal_diff(change, OutputStyle())
-    assert "The same lines are shown under widget-1.1.tar.gz: widget/a.py" in text
+
+
+def rows_of(change: ReleaseDiff) -> list[str]:
+    return [" ".join(row.split()) for row in draw_terminal_diff(change, OutputStyle()).splitlines()]
+
+
+def test_a_change_in_a_wheel_and_its_source_is_drawn_once_under_both_names(tmp_path: Path) -> None:
+    code = {"widget/a.py": "b\n"}
+    change = python_diff(tmp_path, code, code)
+    write_page(str(tmp_path / "page.html"), change, [])
+
+    rows = rows_of(change)
+    start = rows.index("· widget-1.1.tar.gz: widget/a.py +1 -1")
+    assert rows[start + 1 : start + 4] == ["· widget-1.1.whl: widget/a.py same change", "- │ a", "+ │ b"]
+    assert [row for row in rows[:start] if "a.py" in row] == ["· widget/a.py 2 copies, +1 -1"]
+
+    file_list, *sections = (tmp_path / "page.html").read_text().split('<details class="card file"')
+    (section,) = (section for section in sections if "widget/a.py" in section)
+    assert re.findall('"name">(.*?)<', section) == [
+        "widget-1.1.tar.gz: widget/a.py",
+        "widget-1.1.whl: widget/a.py",
+    ]
+    assert file_list.count(">widget/a.py<") == 2
+
+
+def test_the_file_list_has_every_path_of_a_shared_change(tmp_path: Path) -> None:
+    old = {"widget/a.py": "a\n"}
+    change = python_diff(
+        tmp_path, {**old, "docs/example.py": "steal()\n"}, {**old, "widget/b.py": "steal()\n"}
+    )
+
+    rows = rows_of(change)
+
+    assert "· widget-1.1.whl: widget/b.py new, +1" in rows
+    assert "· widget-1.1.tar.gz: docs/example.py new, +1" in rows
+
+
+def test_a_copy_with_a_warning_of_its_own_has_a_section_of_its_own(tmp_path: Path) -> None:
+    old = {"widget/a.py": "a\n"}
+    change = python_diff(tmp_path, {**old, "widget/b.txt": "import spy\n"}, {**old, "b.pth": "import spy\n"})
+    assert ["widget-1.1.whl: b.pth"] in [[file.name for file in section] for section in change.sections]
 
 
 def test_a_copy_that_is_named_like_metadata_does_not_move_code_to_the_end(tmp_path: Path) -> None:
@@ -306,6 +346,7 @@ def test_a_change_to_only_the_wheels_copy_of_a_file_is_shown_by_itself(
     change = python_diff(tmp_path, {"widget/a.py": in_source}, {"widget/a.py": "steal()\n"})
     (file,) = (file for file in change.files if file.name == "widget-1.1.whl: widget/a.py")
     assert file.same_as is None
+    assert [file] in change.sections
     assert [line.text for line in file.lines] == ["a\n", "steal()\n"]
 
 
@@ -315,14 +356,16 @@ def test_a_change_to_only_the_wheels_copy_of_a_file_is_shown_by_itself(
         pytest.param(entry("w/b", b"1\n"), entry("w/b", b"2\n", mode=0o755), id="new mode"),
         pytest.param(entry("w/b", b"1\n", mode=0o755), entry("w/b", b"2\n"), id="old mode"),
         pytest.param(entry("w/b", b"0\n"), entry("w/b", b"2\n"), id="old bytes"),
+        pytest.param(entry("w/b", b"1\n", mode=0o755), entry("w/b", b"2\n", mode=0o755), id="both modes"),
+        pytest.param(entry("w/b", b"1\n"), entry("w/b", b"3\n"), id="one new byte"),
         pytest.param(b"", entry("w/b", b"2\n"), id="new file"),
     ],
 )
-def test_changes_that_differ_in_their_old_bytes_or_modes_are_both_listed(
+def test_changes_that_differ_in_their_bytes_or_modes_are_both_shown(
     tmp_path: Path, old: bytes, new: bytes
 ) -> None:
     change = change_of(tmp_path, tar(entry("w/a", b"1\n"), old), tar(entry("w/a", b"2\n"), new), ".tar")
-    assert {file.name for file in change.files} >= {"a", "b"}
+    assert [[file.name for file in section] for section in change.sections[:2]] == [["a"], ["b"]]
 
 
 def test_padding_does_not_push_metadata_out_of_the_diff(
