@@ -11,11 +11,11 @@ from typing import Final
 
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.formats.debian_package import list_followed_links
-from signer_agent.inspection.formats.source_code import mask_address
 from signer_agent.inspection.installers import npm
 from signer_agent.inspection.installers.controlling_files import compare_controlling_files
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
 from signer_agent.inspection.observations import Observation, observe, observe_new
+from signer_agent.inspection.url_logins import mask_address
 
 NEW_ADDRESS: Final = "new-address"
 _VERSION_SUFFIX: Final = re.compile(r"(?:^|[-_./])v?\d.*", re.DOTALL)

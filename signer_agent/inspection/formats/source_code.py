@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the network addresses in source code, and masks the logins of URLs.
+"""Finds the network addresses in source code. This is the only heuristic in the review.
 
-The scan is the only heuristic in the review. It does not parse the code, so a determined attacker can evade
-it. It stays because careless attackers are the common kind, and because the promise of the review does not
-depend on it.
-
-An attacker could disguise a host or a command as a login in order to have it masked. Text therefore counts as
-a login only if shells and clients agree that it is one.
+The scan does not parse the code, so a determined attacker can evade it. It stays because careless attackers
+are the common kind, and because the promise of the review does not depend on it.
 """
 
 import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from signer_agent.inspection.url_logins import LOGIN, MAX_LOGIN_CHARS, mask_address
+
 MAX_ADDRESSES: Final = 5_000
-_MAX_LOGIN_CHARS: Final = 4_000
-_MAX_ADDRESS_BYTES: Final = 4 * _MAX_LOGIN_CHARS
+_MAX_ADDRESS_BYTES: Final = 4 * MAX_LOGIN_CHARS
 
 _CODE_SUFFIX: Final = re.compile(
     r"[cm]?[jt]sx?|pyw?|sh|bash|rb|pl|php|ps1|bat|cmd|lua|go|rs|java|kt|c|cc|cpp|h|m4"
@@ -24,15 +21,8 @@ _TEST: Final = re.compile(r"(?:^|/)(?:tests?|__tests__)/")
 _MAX_COMMENT_BYTES: Final = 200
 _COMMENT: Final = re.compile(rb"\n[ \t]*(?:#|//|/?\*+[^\"'`\n]*$|\"\"\"[A-Z][^\"'`\n]*$)[^\n]*$|<\w+$")
 """Matches a comment or docstring before a URL. A line that starts with ``*`` is code if it has quotes."""
-
-_LOGIN: Final = rf"(?:[A-Za-z0-9_.~:+=!-]|%[0-9A-Fa-f]{{2}}){{1,{_MAX_LOGIN_CHARS}}}@"
-"""A shell expands none of these characters. A second ``@`` is excluded, because clients disagree about it."""
-_SCHEME: Final = r"\b(?ai:https?|(?:postgres|postgresql|mysql|mongodb|rediss?|amqps?)(?:\+\w{1,20})?)://"
-"""``git`` and ``ssh`` do not belong here, because Git and npm can take their host from before the ``@``."""
-_MASK: Final = "MASKED@"
-"""The mask is an ordinary login, so imitating it gains nothing. A shell would expand asterisks."""
 _HOST: Final = r"[\w-]{1,63}(?:\.[\w-]{1,63}){1,9}"
-_ADDRESS: Final = re.compile(rf"://({_LOGIN}[\w.-]{{0,255}}|{_HOST})".encode())
+_ADDRESS: Final = re.compile(rf"://({LOGIN}[\w.-]{{0,255}}|{_HOST})".encode())
 
 
 def is_code(name: str) -> bool:
@@ -43,17 +33,6 @@ def is_code(name: str) -> bool:
 def is_test(name: str) -> bool:
     """Return whether a file is in a test directory. Tests often contain URLs that are never contacted."""
     return _TEST.search(name) is not None
-
-
-def mask_logins(text: str) -> str:
-    """Replace the user name and password of each URL in a text."""
-    return re.sub(f"({_SCHEME}){_LOGIN}", rf"\1{_MASK}", text)
-
-
-def mask_address(address: str) -> str:
-    """Replace the login of an address that ``scan_addresses`` found."""
-    login, _, host = address.rpartition("@")
-    return _MASK + host if login else host
 
 
 def list_masked_addresses(line: str) -> list[str]:
