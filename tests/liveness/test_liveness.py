@@ -14,10 +14,12 @@ from tests.liveness.reverts import REVERTS
 pytestmark = pytest.mark.slow
 
 EVERYDAY_SEEDS: Final = (0, 6, 13, 20, 46, 53, 63, 297, 305, 312, 400)
+REGRESSION_SEEDS: Final = (9152, 9245)
+"""In these histories, a request that had ended once hid an approval that was never witnessed."""
 DEEP_SEEDS: Final = range(420)
 
 
-@pytest.mark.parametrize("seed", EVERYDAY_SEEDS)
+@pytest.mark.parametrize("seed", EVERYDAY_SEEDS + REGRESSION_SEEDS)
 def test_people_who_follow_their_duties_finish_all_work(seed: int) -> None:
     explore(seed)
 

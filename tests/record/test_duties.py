@@ -72,6 +72,26 @@ def test_others_bring_their_own_build_after_the_author_has_left(org: InMemoryOrg
     assert duties(org) == ["decide alice carol dan"]
 
 
+def test_a_superseded_request_does_not_hide_an_approval_that_was_never_witnessed(org: InMemoryOrg) -> None:
+    approved = org.submit_request()
+    org.submit_request("bob")
+    org.approve(approved)
+    org.wait(approved.expires - org.now)
+
+    assert org.record().main_request == approved.digest
+    assert duties(org) == ["request-again bob rita"]
+
+
+def test_an_interrupted_request_does_not_hide_an_emergency_that_was_never_witnessed(org: InMemoryOrg) -> None:
+    emergency = org.approve(org.escalate(org.submit_request()))
+    org.wait(org.settings.veto_window)
+    org.change()
+    org.wait(emergency.expires - org.now)
+
+    assert org.record().main_request == emergency.digest
+    assert "request-again rita" in duties(org)
+
+
 def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
     org.submit_request()
     org.change()
