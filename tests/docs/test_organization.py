@@ -52,6 +52,19 @@ def test_init_warns_about_a_role_that_no_rule_can_require(team: ProcessOrg) -> N
     assert re.search(r"! No rule uses the \w+ role of alice", shown.text)
 
 
+def test_init_warns_about_a_wheel_pattern_that_cannot_match(team: ProcessOrg) -> None:
+    (team.computer(OPERATOR) / "acme.toml").write_text(
+        """
+        organization = "acme"
+        people = { alice = ["engineering"], bob = ["engineering"] }
+        rule = [{ action = "release", products = ["widget"], quorum = { engineering = 1 } }]
+        targets.pypi = { product = "widget", files = ["my-widget-{version}-*.whl"] }
+        """
+    )
+    shown = team.run(OPERATOR, f"coordinator init acme --policy acme.toml --listen {team.address}")
+    assert "Write my_widget-{version}-*.whl" in shown.text
+
+
 def test_a_signer_is_added_and_removed(team: ProcessOrg) -> None:
     guide = Guide("how-to/signers.md", team.create_organization())
     waiting = guide.start("alice", "quorumseal team add")

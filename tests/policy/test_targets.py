@@ -8,10 +8,12 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.policy_diff import compare_policies
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.policy.policy_warnings import find_unmatchable_wheels, find_warnings
 from quorumseal.policy.proposal_checks import check_change
 from tests.harness.documents import names
 from tests.harness.in_memory_org import InMemoryOrg
@@ -203,3 +205,48 @@ def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening() -> None:
     config = read_policy_config(monitored + added)
     assert read_policy_config(write_policy_config(config)) == config
     assert read_policy_config(write_policy_config(read_policy_config(strict))) == read_policy_config(strict)
+
+
+def with_pattern(pattern: str) -> str:
+    return WITH.replace("widget-{version}.tar.gz", pattern)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "corrected"),
+    [
+        ("my-widget-{version}-*.whl", "my_widget-{version}-*.whl"),
+        ("my-widget-*.whl", "my_widget-*.whl"),
+        ("My-Big.Widget-{version}-py3-none-any.whl", "my_big_widget-{version}-py3-none-any.whl"),
+        ("linux-x64/widget-2fa-{version}-*.whl", "linux-x64/widget_2fa-{version}-*.whl"),
+    ],
+)
+def test_a_wheel_pattern_with_a_hyphen_in_the_package_name_is_corrected(pattern: str, corrected: str) -> None:
+    (warning,) = find_unmatchable_wheels(first_proposal(with_pattern(pattern)).policy)
+    assert warning.facts == {"target": "widget-pypi", "pattern": pattern, "corrected": corrected}
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "my_widget-{version}-*.whl",
+        "My.Widget-{version}-*.whl",
+        "widget-v{version}-*.whl",
+        "widget-*-{version}-*.whl",
+        "widget-1.0-{version}-*.whl",
+        "widget-1.0-py3-*.whl",
+        "*-py3-none-*.whl",
+        "my-wheels/*.whl",
+        "my-widget-{version}.tar.gz",
+    ],
+)
+def test_a_pattern_that_can_match_gets_no_warning(pattern: str) -> None:
+    assert not list(find_unmatchable_wheels(first_proposal(with_pattern(pattern)).policy))
+
+
+def test_a_signed_policy_with_an_unmatchable_wheel_warns_and_can_still_be_changed() -> None:
+    mistaken = with_pattern("my-widget-{version}-*.whl")
+    org = org_from_file(mistaken)
+    change_to(org, mistaken.replace('publisher = "ci"', 'publisher = "ci"\nmanual = true'))
+
+    warnings = notice_texts(find_warnings(org.state.root, org.state.policy, at=org.now))
+    assert "Write my_widget-{version}-*.whl" in " ".join(warnings)
