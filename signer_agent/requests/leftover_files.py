@@ -13,7 +13,7 @@ from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.errors import UserFacingError
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.inspection.formats.installed_names import find_version
+from signer_agent.inspection.file_versions import find_version
 from signer_agent.releases.release_argument import ReleaseId
 
 OTHER_VERSION: Final = "other-version"

@@ -21,7 +21,6 @@ _WHEEL_SCHEME: Final = re.compile(r"(?:[^/]*\.data/(purelib|platlib|scripts|head
 _SCHEME_DIRECTORIES: Final = {"scripts": "bin/", "headers": "headers/"}
 _PLAIN_DATA_DIRECTORIES: Final = ("share/", "etc/")
 """No installation scheme puts libraries, scripts, or headers below these directories of an environment."""
-_VERSION: Final = re.compile(r"(?i)\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d+)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
     "[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\U000e0000-\U000e0fff"
@@ -115,12 +114,6 @@ def _fold(name: str) -> str:
 def is_misleading(name: str) -> bool:
     """Return whether a name contains invisible characters or characters that change the text direction."""
     return _MISLEADING.search(name) is not None
-
-
-def find_version(file_name: str) -> str:
-    """Return the version in an artifact's file name, or an empty string if it seems to have none."""
-    match = _VERSION.search(file_name)
-    return match[0] if match else ""
 
 
 def unpacked_name(file_name: str) -> str:
