@@ -322,9 +322,11 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
 
     settings = state.settings if isinstance(state.settings, PolicySettings) else PolicySettings()
     if name in settings.publishers:
-        tables = [f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name]
-        file = shell_quote(str(agent.home.settings_file))
-        screen.command(f"To publish, add {all_of(tables)} to:", file)
+        targets = [target.name for target in settings.targets or () if target.publisher == name]
+        tables = [f"[publish.{target}]" for target in targets if target not in agent.settings.publish]
+        if tables:  # A publisher that joins a new log has its commands already.
+            file = shell_quote(str(agent.home.settings_file))
+            screen.command(f"To publish, add {all_of(tables)} to:", file)
         screen.command("Then start the agent, and keep it running:", agent.home.command("agent run"))
         return
 
