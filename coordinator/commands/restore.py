@@ -20,6 +20,7 @@ from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import organization_in
 from coordinator.log.recovery import RestoreResult, rebuild_database
 from coordinator.log.rollback_detector import MISSING_STATUS_KIND, excuse_witness, list_awaited
+from coordinator.membership.addresses import restore_addresses
 from coordinator.membership.operator_changes import withdraw_drafted
 from coordinator.publishing.documents import STATUS_NAME
 from coordinator.release_key.restored_signatures import restore_signatures
@@ -28,7 +29,7 @@ from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.settings import CoordinatorSettings, read_settings
 from coordinator.storage.errors import RESTORE
 from coordinator.storage.storage import Storage, Transaction
-from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import TrustFile
@@ -86,6 +87,7 @@ def restore(
         check_head=check_log_key,
         check_stopped=partial(check_stopped, settings),
         restore_signatures=partial(restore_signatures, at=now),
+        restore_addresses=restore_addresses,
     )
 
 
@@ -160,11 +162,19 @@ def compare_with_published(
     ``forget_earlier``, the operator accepts the loss, and the stored files are deleted without being checked.
     """
     # The files are read first, because a running coordinator may publish newer ones at any time.
-    contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
+    contents = {}
+    unreadable = []
+    for file in find_status_files(settings, files):
+        try:
+            contents[file] = _read_status_file(file)
+        except UserFacingError as error:  # One bad file must not hide what the others prove.
+            unreadable.append(error)
 
     with settings.open_database() as storage, storage.writing() as writer:
         head = load_head(writer)
         if head is None:
+            if unreadable:
+                raise unreadable[0]
             if contents:
                 raise _incomplete(_DESCRIPTION, "the organization's policy")
             return
@@ -179,6 +189,8 @@ def compare_with_published(
 
     if loss is not None:  # This waits until the transaction has stored the file.
         raise loss
+    if unreadable:
+        raise unreadable[0]
 
 
 def _record_losses(
@@ -214,11 +226,13 @@ def _record_losses(
 
 
 def _read_status_file(file: Path) -> bytes:
-    """Treat an unreadable file as an empty one, which fails verification like any other invalid file."""
     try:
         return read_bytes(str(file), MAX_DOCUMENT_BYTES)
-    except QuorumsealError:
-        return b""
+    except FormatError:
+        raise _damaged(f"{_DESCRIPTION} {shell_quote(str(file))}") from None
+    except UserFacingError as error:
+        error.next_step = "Make it a regular file that the coordinator can read, and run this command again."
+        raise
 
 
 def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
@@ -234,8 +248,14 @@ def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
 
     try:
         return open_status(data, trust)
-    except QuorumsealError:
-        raise _unverifiable(description) from None
+    except QuorumsealError as error:
+        if error.code == "root.not_pinned":
+            reason = f"{description} belongs to another organization"
+            next_step = (
+                f"Replace it with the status.json of {trust.organization}, and run this command again."
+            )
+            raise UserFacingError("backup.unusable", reason, next_step) from None
+        raise _damaged(description) from None
 
 
 def _find_lost(status: VerifiedStatus, state: LogState, reader: Transaction) -> str | None:
@@ -266,9 +286,9 @@ def _incomplete(description: str, lost: str) -> UserFacingError:
     )
 
 
-def _unverifiable(description: str) -> UserFacingError:
+def _damaged(description: str) -> UserFacingError:
     return UserFacingError(
         "backup.unusable",
-        f"{description} cannot be verified as a status file of this organization",
-        "Replace the invalid file with the status.json that your users download, and run this command again.",
+        f"{description} is damaged, or is not a status file",
+        "Replace it with the status.json that your users download, and run this command again.",
     )

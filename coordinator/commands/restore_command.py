@@ -89,6 +89,8 @@ _RISK: Final = (
     "writing when that witness returns, until the policy administrators start a new log."
 )
 
+_CHECK_ADDRESSES: Final = "Check these email addresses from the backup, because they are not signed:"
+
 
 class Options(CommandOptions, DataDirOption, LayoutOptions):
     """The options of ``quorumseal coordinator restore``."""
@@ -139,6 +141,7 @@ def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         has_settings = os.path.lexists(directory.settings_file)
         organization = _choose_organization(directory, files, options, has_settings=has_settings)
+        _check_status_file_exists(options, files)
         _require_status_file(options, files)
 
         if has_settings:
@@ -186,10 +189,53 @@ def _missing_settings_error(directory: DataDirectory, files: Sequence[Path]) -> 
     )
 
 
+def _check_status_file_exists(options: Options, files: Sequence[Path]) -> None:
+    """Fail before anything changes if the user named a status file, but there is none to compare."""
+    status_files = [file for file in files if is_status_file(file)]
+    if not status_files or not all(map(_is_missing, status_files)):
+        return
+
+    missing = status_files[0]
+    next_step = "Download it from where your users do, or ask the members for their newest copy. "
+    if prefix := os.environ.get("QUORUMSEAL_COMMAND_PREFIX"):
+        next_step += (
+            f'Copy it to the coordinator with "tar -c {shell_quote(str(missing))} | {prefix} tar -x". '
+        )
+    next_step += (
+        "Then run this command again. If no copy is left, you can continue without it, but a lost "
+        "revocation could go unnoticed:"
+    )
+
+    arguments = [str(file) for file in _backups_and_copies(files)] + _repeat_options(options)
+    if _can_lose_entries(options):
+        arguments.append("--no-status")
+    raise UserFacingError(
+        "usage.file",
+        f"Nothing was changed, because the status file {shell_quote(str(missing.absolute()))} does not exist",
+        next_step,
+        command=_restore_command(arguments),
+    )
+
+
+def _is_missing(file: Path) -> bool:
+    try:
+        file.stat()
+    except OSError as error:  # A file in a directory without permission is unreadable, and not missing.
+        return isinstance(error, FileNotFoundError)
+    return False
+
+
+def _can_lose_entries(options: Options) -> bool:
+    return options.new_log or bool(options.without)
+
+
+def _restore_command(arguments: Sequence[str]) -> str:
+    return " ".join(["quorumseal coordinator restore", *map(shell_quote, arguments)])
+
+
 def _require_status_file(options: Options, files: Sequence[Path]) -> None:
     """Require the published status file, or ``--no-status``, for any option that can discard log entries."""
-    can_lose_entries = options.new_log or options.without
-    if not can_lose_entries:
+    if not _can_lose_entries(options):
         return
     if options.no_status or _has_status_file(files):
         return
@@ -200,7 +246,7 @@ def _require_status_file(options: Options, files: Sequence[Path]) -> None:
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
         "If you cannot get status.json, add --no-status. Otherwise, download it from where your users do, "
         "save it in the current directory, and run:",
-        command=f"quorumseal coordinator restore {' '.join(map(shell_quote, arguments))}",
+        command=_restore_command(arguments),
     )
 
 
@@ -355,6 +401,9 @@ def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
     except UserFacingError as error:
         error.lead = f"The database has {_entries_text(restored)} after the restore, but {consequence}"
         error.warnings += _former_text(restored)
+        if restored.addresses:  # A second attempt finds them in the database, and does not list them.
+            addresses = ", ".join(f"{name}={address}" for name, address in restored.addresses)
+            error.warnings += (f"{_CHECK_ADDRESSES} {addresses}",)
         raise
 
 
@@ -388,6 +437,7 @@ def _draw_continued_log(
     screen.say(Severity.FACT, f"The database {database} now has {_entries_text(restored)}.")
     for text in _former_text(restored):
         screen.add(text)
+    _draw_addresses(screen, directory, restored)
 
     if excused:
         screen.say(Severity.WARNING, f"The coordinator no longer waits for {names_text(excused)}. {_RISK}")
@@ -401,6 +451,13 @@ def _draw_continued_log(
         screen.command("To check that the coordinator has resumed:", directory.command("doctor"))
 
 
+def _draw_addresses(screen: Screen, directory: DataDirectory, restored: RestoreResult) -> None:
+    if restored.addresses:
+        screen.say(Severity.FACT, _CHECK_ADDRESSES)
+        screen.facts(restored.addresses)
+        screen.command("To correct or add an address:", directory.command("coordinator email NAME=ADDRESS"))
+
+
 def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str]) -> None:
     names = names_text(awaited, limit=len(awaited))
     screen.say(Severity.WAITING, f"These witnesses have not connected since the restore: {names}.")
@@ -408,12 +465,17 @@ def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str])
         "The coordinator is read-only until they connect. Once it is running, ask each witness to run any "
         'command that connects to it, such as "quorumseal list".'
     )
+    screen.add("Until then, it publishes nothing, so users who download the status file may be refused.")
 
     screen.line()
     screen.command(
         "If a witness is unreachable, download the published status.json to the current directory, stop "
         "the coordinator, and propose a new log to the policy administrators:",
         directory.command("coordinator restore status.json --new-log"),
+    )
+    screen.command(
+        "If no copy of status.json is left, run this instead, but a lost revocation could go unnoticed:",
+        directory.command("coordinator restore --new-log --no-status"),
     )
 
     # If several witnesses are missing, naming one here would suggest giving up on that particular witness.
@@ -465,6 +527,9 @@ def _report_new_log(
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)
+    _draw_addresses(screen, settings.directory, restored)
+    new_key = shell_quote(settings.log_key[-1])
+    screen.say(Severity.WARNING, f"Save the keys and settings again, because the log key {new_key} is new.")
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)
 
@@ -516,4 +581,10 @@ def _restored_json(
     settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path]
 ) -> dict[str, object]:
     compared = [str(file) for file in find_status_files(settings, files)]
-    return {"done": True, "entries": restored.entries, "former": restored.former, "compared_with": compared}
+    return {
+        "done": True,
+        "entries": restored.entries,
+        "former": restored.former,
+        "compared_with": compared,
+        "addresses": dict(restored.addresses),
+    }

@@ -12,10 +12,13 @@ with the same rules that agents use. An edited snapshot or index in a backup the
    coordinator runs. Otherwise, or if a source is a backup or is discarded, the database is moved aside and
    replaced.
 
-Nothing unsigned is taken from a backup, because it may be outdated or edited. An old invitation would let
-someone back in, and a forged record of progress would silence a service. The services recompute their state
-from the log, and the operator invites auditors again. The exception is the evidence of a rollback, which can
-only stop the coordinator from writing.
+Unsigned data in a backup may be outdated or edited. An old invitation would let someone back in, and a forged
+record of progress would silence a service. The services therefore recompute their state from the log, and the
+operator invites auditors again. Only two unsigned things are taken from a backup:
+
+* The evidence of a rollback, which can only stop the coordinator from writing.
+* The email addresses, if the database has none. Without them, nobody would hear of an emergency release. An
+  edited address could hide one from its owner, so the result lists them for the operator to check.
 
 The versions and key blocks of a discarded history are stored in the restored database until a new log starts.
 Otherwise, an operator who repeats the command, for example with one more export, would drop them unnoticed.
@@ -32,6 +35,7 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.log.backup import (
+    find_last_backup,
     is_backup,
     open_backup,
     replace_database,
@@ -76,6 +80,8 @@ class RestoreResult(Frozen):
     """What only the discarded sources have."""
     has_invitations: bool = True
     """Whether the invitations and auditors of the previous database were kept."""
+    addresses: tuple[tuple[str, str], ...] = ()
+    """The names and email addresses that were taken from a backup, and that nothing authenticates."""
 
     @property
     def entries(self) -> int:
@@ -108,6 +114,7 @@ def rebuild_database(
     check_head: Callable[[LogHead], None] = lambda _: None,
     check_stopped: Callable[[], None] = lambda: None,
     restore_signatures: Callable[[Storage, Storage], None] = lambda _source, _target: None,
+    restore_addresses: Callable[[Storage, Storage], Mapping[str, str]] = lambda _source, _target: {},
 ) -> RestoreResult:
     """Give the database the one history that has everything in ``files`` and in the database itself.
 
@@ -122,6 +129,7 @@ def rebuild_database(
         check_head: Raises an error if the chosen history must not be restored.
         check_stopped: Raises an error if the database must not be replaced.
         restore_signatures: Verifies the release signatures in a source, and copies them to the new database.
+        restore_addresses: Copies a source's email addresses if the new database has none, and returns them.
 
     Raises:
         UserFacingError: A file is invalid, or the sources conflict (``log.fork``). Nothing is changed.
@@ -165,6 +173,9 @@ def rebuild_database(
             check_stopped()
             intact = _find_intact_database(sources)
             _copy_unlogged_data(sources, intact, target, restore_signatures)
+            addresses: Mapping[str, str] = {}
+            if newest := _find_newest_copy(sources, but=intact):
+                addresses = restore_addresses(newest, target)
         former = replace_database(database, Path(str(target.engines.file)))
 
     return RestoreResult(
@@ -173,6 +184,7 @@ def rebuild_database(
         is_former_damaged=replayer.is_damaged and bool(former or former_database),
         losses=losses,
         has_invitations=intact is not None,
+        addresses=tuple(sorted(addresses.items())),
     )
 
 
@@ -244,6 +256,18 @@ def _find_intact_database(sources: Sequence[_Source]) -> Storage | None:
         if source.name == DATABASE and source.size == longest:
             return source.storage
     return None
+
+
+def _find_newest_copy(sources: Sequence[_Source], *, but: Storage | None) -> Storage | None:
+    """Return the backup or database that has the longest log, and among those, the one that was made last."""
+    ranks = {}
+    for source in sources:
+        if source.storage is None or source.storage is but:
+            continue
+        with source.storage.reading() as reader:
+            previous_backup = find_last_backup(reader)
+        ranks[source.storage] = (source.size, previous_backup.timestamp() if previous_backup else 0)
+    return max(ranks, key=ranks.__getitem__, default=None)
 
 
 def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str], frozenset[str]]:

@@ -108,12 +108,20 @@ class DataDirectory(Frozen):
             command += f" --data-dir {shell_quote(str(self.path))}"
 
         prefix = os.environ.get("QUORUMSEAL_COMMAND_PREFIX")
-        return f"{prefix} {command}" if prefix else command
+        if not prefix:
+            return command
+
+        command = f"{prefix} {command}"
+        if "status.json" in arguments.split():
+            # The prefix runs the command in the data directory, where it cannot read the user's download.
+            command = f"tar -c status.json | {prefix} tar -x && {command}"
+        return command
 
     def complete(self, error: UserFacingError) -> UserFacingError:
         """Add ``--data-dir`` to an error's suggested command, since lower layers do not know the path."""
-        if error.command.startswith("quorumseal coordinator ") and "--data-dir" not in error.command:
-            error.command = self.command(error.command.removeprefix("quorumseal "))
+        if error.command.startswith("quorumseal coordinator "):
+            directory = DataDirectory.usual() if "--data-dir" in error.command else self
+            error.command = directory.command(error.command.removeprefix("quorumseal "))
         return error
 
 

@@ -144,6 +144,14 @@ def test_the_data_directory_comes_from_quorumseal_data_dir_and_not_the_old_varia
         (None, "quorumseal coordinator restore", "as-coordinator quorumseal coordinator restore"),
         (None, "quorumseal coordinator run", "docker compose up"),
         ("trial", "quorumseal coordinator run", "as-coordinator quorumseal coordinator run --data-dir trial"),
+        (
+            None,
+            "quorumseal coordinator restore status.json --data-dir NEW",
+            (
+                "tar -c status.json | as-coordinator tar -x && "
+                "as-coordinator quorumseal coordinator restore status.json --data-dir NEW"
+            ),
+        ),
         (None, "quorumseal policy sign", "quorumseal policy sign"),
     ],
 )

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.server.coordinator import running
+from tests.docs.guide import DOCS
 from tests.harness.database_org import refuses
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
@@ -295,6 +296,51 @@ def test_a_status_file_that_cannot_be_verified_is_refused() -> None:
         run_operator_command(f"coordinator restore before {STATUS} {WITHOUT_ANYONE}", exit_code=3).code
         == "backup.unusable"
     )
+
+
+@pytest.mark.parametrize(
+    ("mistake", "code", "message"),
+    [
+        ("missing", "usage.file", "status.json does not exist"),
+        ("unreadable", "usage.file", "status.json is not a regular file"),
+        ("damaged", "backup.unusable", "status.json is damaged, or is not a status file"),
+        ("foreign", "backup.unusable", "status.json belongs to another organization"),
+    ],
+)
+@pytest.mark.parametrize("choice", ["", "--new-log"])
+def test_each_bad_status_file_has_its_own_message_and_the_restore_can_be_repeated(
+    mistake: str, code: str, message: str, choice: str
+) -> None:
+    publish_and_lose(revoke)
+    genuine = STATUS.rename("genuine")
+    named = Path("status.json")
+    if mistake == "unreadable":
+        named.mkdir()  # Permissions would not stop a test that runs as root.
+    elif mistake == "damaged":
+        named.write_text("<html>Not found</html>")
+    elif mistake == "foreign":
+        shutil.copy(DOCS / "examples/status.json", named)
+    before = settings()
+    command = f"coordinator restore before after.transfer status.json {choice}"
+
+    refused = run_operator_command(command, exit_code=None)
+
+    assert refused.code == code
+    assert message in refused.text
+    assert settings() == before
+    shutil.rmtree(named, ignore_errors=True)
+    genuine.replace(named)
+    assert run_operator_command(f"{command} --json").json["compared_with"] == ["status.json"]
+
+
+def test_the_command_that_a_missing_status_file_suggests_continues_without_the_witness() -> None:
+    set_up_with_log()
+    run_operator_command("coordinator backup first")
+
+    refused = run_operator_command("coordinator restore first status.json --without carol", exit_code=2)
+
+    suggested = refused.err.splitlines()[-1].strip().removeprefix("quorumseal ")
+    assert run_operator_command(f"{suggested} --json").json["awaited"] == ["alice", "bob"]
 
 
 @pytest.mark.parametrize("words", ["--data-dir empty", "--new-log --data-dir empty", "--database new.db"])

@@ -78,6 +78,21 @@ def test_a_new_address_gets_email_without_a_restart() -> None:
     assert {mail["To"] for mail in server.mails} == {"alice@acme.example", "bob@acme.example"}
 
 
+def test_a_trial_restore_has_the_addresses_but_no_channel_to_send_email_with() -> None:
+    with mail_receiver() as server:
+        org = set_up_with_log(f"{ALICE} --smtp 127.0.0.1:{server.port}")
+        org.submit_request(version="2.0")
+        run_operator_command(f"coordinator restore {copy_log(org, 'second.transfer')}")
+        run_operator_command("coordinator backup monday")
+
+        trial = "--data-dir restore-test --new-log --no-status --address 127.0.0.1:17443"
+        restored = run_operator_command(f"coordinator restore monday {trial} --json").json
+
+    assert restored["addresses"] == {"alice": "alice@acme.example"}
+    assert find_settings(Path("restore-test/coordinator.toml")) is None
+    assert server.mails == []
+
+
 def test_the_operator_can_remove_an_address_but_not_change_one_from_the_settings_file() -> None:
     set_up(f"{ALICE} --smtp localhost:25")
     add_setting('to.bob = "bob@acme.example"')

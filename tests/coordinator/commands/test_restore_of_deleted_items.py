@@ -197,6 +197,67 @@ def test_an_edited_backup_does_not_silence_the_notification_of_an_emergency() ->
     assert notified >= {"alice", "audit", "bob", "carol", "dan"}
 
 
+def test_an_edited_backups_addresses_are_listed_or_else_dropped() -> None:
+    set_up_with_log()
+    edited = {
+        "alice": b"thief@evil.example",
+        "bob": b"bob@acme.example\r\nBcc: thief@evil.example",
+        "carol": b"\xff",
+        "Not a name": b"dan@acme.example",
+    }
+    with settings().open_database() as storage, storage.writing() as writer:
+        for name, address in edited.items():
+            writer.kv_put("email address", name, address)
+    run_operator_command("coordinator backup edited")
+    lose_database()
+
+    assert (
+        "not signed: alice thief@evil.example To" in run_operator_command("coordinator restore edited").text
+    )
+    assert stored_addresses() == {"alice": "thief@evil.example"}
+
+
+def stored_addresses() -> dict[str, str]:
+    return dict(run_operator_command("coordinator email --json").json["addresses"])
+
+
+@pytest.mark.parametrize(
+    ("is_lost", "restores", "expected"),
+    [
+        (False, ["monday"], "wednesday"),
+        (True, ["monday tuesday"], "tuesday"),
+        (True, ["tuesday monday"], "tuesday"),
+        (True, ["first.transfer", "tuesday"], "tuesday"),
+    ],
+)
+def test_the_newest_backup_supplies_the_addresses_unless_the_database_has_some(
+    restores: list[str], expected: str, *, is_lost: bool
+) -> None:
+    set_up_with_log()
+    for day in "monday", "tuesday", "wednesday":
+        run_operator_command(f"coordinator email alice={day}@acme.example")
+        run_operator_command(f"coordinator backup {day}")
+    if is_lost:
+        lose_database()
+
+    for files in restores:
+        run_operator_command(f"coordinator restore {files}")
+
+    assert stored_addresses() == {"alice": f"{expected}@acme.example"}
+
+
+def test_a_restore_that_fails_after_it_took_addresses_still_lists_them() -> None:
+    set_up_with_log()
+    run_operator_command("coordinator email alice=alice@acme.example")
+    run_operator_command("coordinator backup monday")
+    lose_database()
+    Path("status.json").write_text("{}")
+
+    refused = run_operator_command("coordinator restore monday status.json", exit_code=3)
+
+    assert "not signed: alice=alice@acme.example" in refused.text
+
+
 @pytest.mark.parametrize("case", ["genuine", "forged", "revoked"])
 def test_only_verified_signatures_of_valid_releases_are_restored(case: str) -> None:
     org = set_up_with_log()
