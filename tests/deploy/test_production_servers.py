@@ -4,6 +4,7 @@
 Options answer the prompts here. tests/docs/test_production.py types the answers at a terminal instead.
 """
 
+import re
 from pathlib import Path
 from typing import Final
 
@@ -18,7 +19,9 @@ from tests.signer_agent.publisher.harness import build_sdist, build_wheel
 
 pytestmark = [pytest.mark.deep("systemd"), pytest.mark.slow, pytest.mark.timeout(1800)]
 
+BACKUP: Final = "how-to/backup.md"
 SEVEN: Final = ("alice", "bob", "carol", "dan", "erin", "frank", "grace")
+PRESENT: Final = tuple(name for name in SEVEN if name != "carol")
 
 
 def localize(text: str) -> str:
@@ -101,7 +104,84 @@ def verify_and_revoke(lab: Lab) -> None:
     assert "release.revoked" in lab.wait_for(f"! ({verify})")
 
 
-def test_the_team_of_seven_publishes_revokes_and_audits_after_both_servers_reboot() -> None:
+def find_suggestion(screen: str, ending: str) -> str:
+    """Return the command with this ending that a screen suggests, as someone would copy it."""
+    return find(rf"(?m)  (\S+(?: \S+)*? {re.escape(ending)})$", screen)
+
+
+def lose_and_restore_server(lost: SystemdServer, publisher: SystemdServer, signers: Signers) -> SystemdServer:
+    """Follow "Replace a lost server" while Carol is away. The status file is lost with the server."""
+    lab = signers.lab
+    lost.run("as-coordinator quorumseal coordinator email bob=robert@acme.example")
+    lost.run(f"quorumseal-backup; cp -r ~/saved-keys {OFFSITE}; cp -r /srv/backups {OFFSITE}/restore")
+    lost.destroy()
+
+    for name in PRESENT:
+        signers.run(name, f"fetch --log {OFFSITE}/restore/{name}.transfer")
+    publisher.run(f"cd {OFFSITE}/restore; {block(BACKUP, 'cat publisher.transfer')}")
+
+    server = SystemdServer(lab, "replacement")
+    server.run(block(PRODUCTION, "requirements/coordinator.txt"))
+    server.run(f"cp -r {OFFSITE}/saved-keys {OFFSITE}/restore ~")
+    server.run(block(BACKUP, "<~/saved-keys/keys.tar"))
+    restored = server.run(block(BACKUP, "restore restore/*"))
+    assert re.search(r"publisher +ops@acme.example", restored)
+    start_services(server)
+    server.wait_for(f"cp {CADDY_AUTHORITY}/root.crt {OFFSITE}")
+    for name in PRESENT:
+        signers.run(name, "list")
+    return server
+
+
+def start_new_log_without_carol(server: SystemdServer, publisher: SystemdServer, signers: Signers) -> None:
+    """Follow "If a witness is away", with the operator's commands from the screens."""
+    waiting = server.wait_for("as-coordinator quorumseal coordinator restore | grep -B99 -A99 ': carol[.]'")
+    assert "Do not use" in signers.lab.run(f"! ({on_computer('user', 'quorumseal verify')})")
+    server.run(block(BACKUP, "systemctl stop quorumseal-coordinator"))
+
+    # An operator's shell has neither of the lab's options.
+    with_status = f"set +e +o pipefail; cd ~/restore; {find_suggestion(waiting, 'status.json --new-log')}"
+    missing = server.run(with_status, exit_code=2)
+    assert "does not exist" in " ".join(missing.split())
+    server.run("echo '<html>Not found</html>' >~/restore/status.json")
+    assert "is not a status file" in " ".join(server.run(with_status, exit_code=3).split())
+
+    proposed = server.run(find_suggestion(missing, "--new-log --no-status"))
+    assert "Save the keys and settings again" in proposed
+    assert re.search(r"log-\S+\.key", server.run(block(BACKUP, ">~/saved-keys/keys.tar")))
+    server.run(find_suggestion(proposed, "start quorumseal-coordinator"))
+
+    for name in PRESENT:
+        invitation = find(rf"{name}@acme@\S+", proposed)
+        # Exit code 5 means that not everyone has confirmed the new policy yet.
+        signers.run(name, f"join {invitation} --yes || [ $? = 5 ]")
+    invitation = find(r"publisher@acme@\S+", proposed)
+    join = block(BACKUP, "as-agent publisher quorumseal join -")
+    joined = publisher.run(join.replace("as-agent", f"echo {invitation} | as-agent"))
+    assert "To publish, add" not in joined
+
+
+def check_recovery(server: SystemdServer, signers: Signers) -> None:
+    """Check that the revocation still holds, and that a new release is announced and delivered."""
+    lab = signers.lab
+    lab.wait_for(f"({on_computer('user', 'quorumseal verify')} || true) 2>&1 | grep -F release.revoked")
+
+    dist = lab.root / Path(TEAM).relative_to("/") / "next"
+    dist.mkdir()
+    build_wheel(dist, "1.1")
+    build_sdist(dist, "1.1")
+    lab.run(": >/var/log/mail.log")
+    signers.run("frank", f"request widget@1.1 {TEAM}/next/* --yes")
+    lab.wait_for("grep 'quorumseal approve widget@1.1' /var/log/mail.log")
+    lab.wait_for("grep 'To: robert@acme.example' /var/log/mail.log")
+    for name in "alice", "bob", "dan", "grace":
+        # The only earlier release is revoked, so every file counts as new.
+        signers.run(name, "approve widget@1.1 --yes --accept-warnings controlling-file,new-module")
+    lab.wait_for(f"cd {TEAM}/next; for file in *; do cmp $file ~/packages/$file; done")
+    server.wait_for("as-coordinator quorumseal doctor")
+
+
+def test_the_team_of_seven_publishes_revokes_and_audits_after_a_reboot_and_replaces_a_lost_server() -> None:
     with open_lab() as lab:
         lab.install_client()
         start_index_and_mail_server(lab)
@@ -109,7 +189,8 @@ def test_the_team_of_seven_publishes_revokes_and_audits_after_both_servers_reboo
         invitations = create_coordinator(coordinator)
         password = start_services(coordinator)
         publisher = SystemdServer(lab, "publisher")
-        join_and_start_publisher(publisher, Signers(lab), invitations)
+        signers = Signers(lab)
+        join_and_start_publisher(publisher, signers, invitations)
 
         coordinator.reboot()
         publisher.reboot()
@@ -123,3 +204,7 @@ def test_the_team_of_seven_publishes_revokes_and_audits_after_both_servers_reboo
         assert "Stored the backup" in coordinator.run(block(PRODUCTION, "saved-keys"))
         audit = lab.run(on_computer("erin", "quorumseal audit check"), exit_code=3)
         assert "had the required approvals" in audit
+
+        replacement = lose_and_restore_server(coordinator, publisher, signers)
+        start_new_log_without_carol(replacement, publisher, signers)
+        check_recovery(replacement, signers)
