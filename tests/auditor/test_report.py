@@ -237,3 +237,14 @@ def test_a_report_with_hostile_text_is_inert_fits_the_viewport_and_passes_wcag_c
             page.emulate_media(color_scheme="dark" if width == 320 else "light")
             assert page.evaluate(VIOLATIONS) == [], width
             assert page.evaluate(OVERFLOWS) is False, width
+
+
+def test_the_overview_says_that_it_counts_versions_and_not_requests() -> None:
+    org = auditable_org()
+    org.submit_request(version="1.0")
+    org.wait(5 * DAY)
+    org.release("1.0")
+
+    write_report(org)
+
+    assert "1 version requested 1 approved 0 ended as rejected 0 ended as expired" in text_of("overview")
