@@ -51,6 +51,7 @@ _WAITS_SECONDS: Final = (0, 1, 2)
 _MAX_REASON_CHARS: Final = 300
 _FINAL_STATUSES: Final = (400, 413, 422)
 """The HTTP statuses with which an index rejects the file itself."""
+_NEW_VERSION: Final = "A retry cannot help, so revoke this version, and release a corrected one."
 _ALREADY_EXISTS: Final = re.compile("already exist|already been taken|updating asset")
 
 
@@ -92,7 +93,7 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
         else:
             named = parse_sdist_filename(name)
     except Exception as error:  # A hostile archive can make its reader raise almost any exception.
-        _refuse(f"{name} is not a valid wheel or source distribution: {str(error)!a}.")
+        _refuse(f"{name} is not a valid wheel or source distribution: {str(error)!a}. {_NEW_VERSION}")
 
     in_metadata = [(fields.get("name", ""), fields.get("version")) for fields in metadata]
     for claimed_project, claimed_version in (named, *in_metadata):
@@ -189,6 +190,8 @@ def _describe_error(error: requests.RequestException | UnreadableIndexError, ind
     if isinstance(error, UnreadableIndexError):
         return str(error)
     # The text of a network error can contain a URL with a password.
+    if isinstance(error, requests.exceptions.SSLError) and index.repository:
+        return "The TLS connection to the index failed. If it has a private CA, set ca_cert in ~/.pypirc."
     if error.response is None:
         return f"The index cannot be reached ({type(error).__name__}). A retry is safe."
 

@@ -2,12 +2,14 @@
 """Tests ``quorumseal-target pypi`` with twine and a real pypiserver."""
 
 import shutil
+import ssl
 from collections.abc import Callable, Iterator
 from hashlib import sha256
 from pathlib import Path
 
 import pytest
 
+from coordinator.process.server_certificate import make_self_signed
 from tests.harness.ports import free_address
 from tests.harness.web import page, serving
 from tests.signer_agent.publisher.harness import (
@@ -190,3 +192,19 @@ def test_an_index_that_is_laid_out_like_pypi_is_read_at_its_own_host(tmp_path: P
 def test_an_empty_index_shows_that_a_version_is_absent(tmp_path: Path) -> None:
     result = run_target(tmp_path, "pypi", "--withdraw", "widget")
     assert result.exit == 66, result.text
+
+
+def test_an_index_with_a_private_ca_is_read_once_ca_cert_is_set(tmp_path: Path) -> None:
+    made = make_self_signed(["127.0.0.1"])
+    (tmp_path / "ca.pem").write_bytes(made.certificate)
+    (tmp_path / "key.pem").write_bytes(made.key)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "ca.pem", tmp_path / "key.pem")
+
+    with serving(lambda _: page(b'<a href="widget-1.0.0.tar.gz" data-yanked>'), tls) as address:
+        PythonIndex(f"https://{address}", tmp_path).log_in(tmp_path)
+        assert "set ca_cert in ~/.pypirc" in run_target(tmp_path, "pypi", "--withdraw", "widget").text
+
+        with (tmp_path / ".pypirc").open("a") as settings:
+            settings.write(f"ca_cert = {tmp_path / 'ca.pem'}\n")
+        assert run_target(tmp_path, "pypi", "--withdraw", "widget").exit == 0
