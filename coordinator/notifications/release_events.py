@@ -39,7 +39,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.termination import with_signed_end
 from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
 from quorumseal.statements.notes import GoAhead, Unreadable
-from quorumseal.statements.policy_settings import threshold_keys_of
+from quorumseal.statements.policy_settings import status_url_of, threshold_keys_of
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.duty_text import command_text, situation_text
 from quorumseal.terminal.formatting import names_text
@@ -52,7 +52,6 @@ MIN_APPROVED_TIME: Final = timedelta(seconds=10)
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
 MAX_WAIT_FOR_SIGNATURES: Final = timedelta(days=30)
 """Limits how long a release is watched, because the holders may never sign it."""
-_STATUS_ADVICE: Final = "To inform your users, publish the updated status.json."
 _UNSETTLED: Final = (
     DeliveryState.PENDING,
     DeliveryState.DELIVERING,
@@ -195,7 +194,12 @@ class ReleaseEvents:
             return self._status_notice("lapsed", subject, at=until)
 
         # Verifiers notice an expiry by themselves, but learn of a new policy only from the status file.
-        return self._status_notice("lapsed", subject, _STATUS_ADVICE, at=record.as_of)
+        return self._status_notice("lapsed", subject, self._status_advice(), at=record.as_of)
+
+    def _status_advice(self) -> str:
+        if status_url := status_url_of(self._state.policy):
+            return f"Your users learn of this from the status file at {status_url}"
+        return "To inform your users, publish the updated status.json."
 
     def _late_veto_notice(self) -> Notification:
         """Tell everyone that a vetoed release still verifies, because suspending it takes a quorum."""
@@ -213,7 +217,7 @@ class ReleaseEvents:
         verdict = self._record.verdict
         since = self._find_stop_time()
 
-        advice = [_STATUS_ADVICE]
+        advice = [self._status_advice()]
         if stale := stale_signatures_text(self._record, self._state.policy):
             advice.append(stale)
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
@@ -345,15 +349,16 @@ class ReleaseEvents:
 
         for delivery in record.deliveries:
             target = delivery.target
-            to = requesters
+            to = requesters | {delivery.publisher}
             # The publisher's date identifies a result even after a ratification becomes the main request.
             about = f"{target} {delivery.at}"
             at = delivery.at + MIN_APPROVED_TIME
-            advice = f"The command's output is in ~/.quorumseal/publish/{target}/output.log on the publisher."
+            advice = 'For the cause, the publisher\'s operator runs "quorumseal doctor" on its server.'
 
             if delivery.state is DeliveryState.DELIVERED and not record.is_stopped:
                 kind = "delivered"
                 subject = f"Reported as delivered to {target}: {name}"
+                to = requesters
                 advice = ""
             elif delivery.state is DeliveryState.REFUSED:
                 kind = "delivery-refused"
@@ -368,12 +373,13 @@ class ReleaseEvents:
                 subject = f"Do not let {target} publish {name}"
                 to = everybody(self._state)
                 at = record.as_of
+                output = f"~/.quorumseal/publish/{target}/output.log"
+                advice = f"The command's output is in {output} on the publisher."
             elif delivery.state is DeliveryState.NOT_WITHDRAWN:
                 kind = "not-withdrawn"
                 subject = f"Revoked, but not withdrawn from {target}: {name}"
-                to = everybody(self._state)
+                to = everybody(self._state) | {delivery.publisher}
                 at = record.as_of
-                advice = ""
                 about = f"{record.main_request} {target}"
             else:
                 continue
@@ -385,9 +391,13 @@ class ReleaseEvents:
 
     def _draw_delivery_reminders(self) -> Iterator[Notification]:
         """Remind people once a day of an upload that is waiting for them at a registry."""
-        submitted_at = {delivery.target: delivery.at for delivery in self._record.deliveries}
+        waiting = self._record.deliveries_in(*NOT_YET_SERVED)
+        submitted_at = {delivery.target: delivery.at for delivery in waiting}
         for step in self._steps(PendingAction.FINISH_DELIVERY):
             (target,) = step.targets
+            if target not in submitted_at:
+                continue
+
             days = (self._record.as_of - submitted_at[target]).days
             if days > 0:
                 at = submitted_at[target] + timedelta(days=days)

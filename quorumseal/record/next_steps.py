@@ -20,7 +20,7 @@ class PendingAction(StrEnum):
     ATTEND_HOLDER = "attend-holder"
     """A key share holder needs its operator, for example to accept a policy."""
     FINISH_DELIVERY = "finish-delivery"
-    """A submitted upload needs a person's approval at the registry, or has not appeared in time."""
+    """An upload needs approval at the registry, has not appeared in time, or cannot succeed without a fix."""
     WITHDRAW = "withdraw"
     """A person must remove a revoked release from a target, because the publisher could not."""
     PUBLISH = "publish"
@@ -46,7 +46,7 @@ class PendingAction(StrEnum):
 REPEATING_ACTIONS: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
 """The actions that ``quorumseal request`` takes."""
 ACTIONS_AT_TARGET: Final = (PendingAction.FINISH_DELIVERY, PendingAction.WITHDRAW)
-"""The actions that a person takes at a registry, and not with a Quorumseal command."""
+"""The actions that a person takes at a registry or a publisher, and not with a Quorumseal command."""
 
 
 class NextStep(Frozen, kw_only=False):

@@ -72,7 +72,7 @@ def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     if has_failed(delivery) or delivery.state is DeliveryState.FAILED:
         text += " (the cause is in the publisher's output)"
     if delivery.may_be_public and delivery.state in _INCOMPLETE:
-        text += "; some files may be public"
+        text += "; some files may be public, because the log does not say what an attempt uploaded"
     return severity, text
 
 

@@ -72,9 +72,8 @@ class Publisher:
                 agent.warn(
                     f"Nothing is delivered to {target.name}, because agent.toml has no command for it."
                 )
-                continue
 
-            check_unix("The publisher")  # The settings can gain a target while the agent runs.
+            check_unix("The publisher")  # The policy can gain a target while the agent runs.
             worker = self._workers.setdefault(target.name, _Worker(self._open_agent, self._screen))
             is_working = worker.keep_working(agent, target)
             if is_working:
@@ -144,7 +143,8 @@ class _Worker:
     def _find_due(self, agent: Agent, target: Target) -> Delivery | None:
         """Return what is due: a new withdrawal, or else the oldest delivery, or else a repeat."""
         self._track_new_releases(agent, target)
-        can_withdraw = bool(agent.settings.publish[target.name].withdraw)
+        commands = agent.settings.publish.get(target.name)
+        can_withdraw = commands is not None and bool(commands.withdraw)
         at = now()
 
         due = list[tuple[Delivery, str]]()

@@ -76,7 +76,7 @@ def create_the_organization(month: Month) -> None:
         f"--smtp localhost:{month.mail_server.port}",
     ]
     options += [f"--holder {name}" for name in HOLDERS]
-    options += [f"--email {name}={name}@acme.example" for name in SEVEN]
+    options += [f"--email {name}={name}@acme.example" for name in (*SEVEN, "publisher")]
     created = team.run(OPERATOR, f"coordinator init acme {' '.join(options)} --json")
     team.serve()
     team.join_initial_signers(created.json["invitations"])
@@ -349,7 +349,7 @@ def revoke(month: Month, version: str) -> None:
     month.expect_mail({"review the revocation": "alice bob heidi"})
     month.run("alice", suggested(requested, "revoke").replace("TEXT", "'I reproduced it.'"), "yes")
     # The second event is the publisher's report that the index still has the files.
-    month.expect_mail({"Do not use": month.everyone(), "not withdrawn": month.everyone()})
+    month.expect_mail({"Do not use": month.everyone(), "not withdrawn": f"{month.everyone()} publisher"})
 
 
 def enroll(month: Month, computer: str, line: str) -> tuple[CommandResult, str]:

@@ -206,7 +206,12 @@ class Team:
             refusal = code_of(lambda: org.run_job(duty.version))
             assert refusal is None, f"Refused advice: {refusal}"
 
-        result = self._laptops.run(name, self._laptops.fill_in(duty.command, duty.version))
+        command = duty.command
+        if duty.action is PendingAction.FINISH_DELIVERY:
+            # The publisher's operator reports that the cause of a refusal is fixed.
+            command = f"quorumseal publish widget@{duty.version}"
+
+        result = self._laptops.run(name, self._laptops.fill_in(command, duty.version))
         has_worked = result.exit in _SUCCESSES and not result.code
         assert has_worked, f"Refused advice:\n{result.out}{result.err}"
 

@@ -6,14 +6,17 @@ from textwrap import dedent
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.messages.duties import list_remarks
 from quorumseal.record.severity import Severity
 from quorumseal.rules.delivery import DeliveryState
+from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.duty_text import next_commands, situation_text
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record
 from quorumseal.terminal.summary_line import Viewer, verdict_line
 from tests.harness.findings import org_with_findings
-from tests.rules.delivery_helpers import report, with_targets
+from tests.rules.delivery_helpers import SECOND, report, with_targets
+from tests.rules.submission_helpers import declares
 from tests.terminal.harness import CAROL, render
 
 
@@ -71,7 +74,7 @@ def test_a_failed_attempt_says_whether_files_may_be_public(outcomes: str, may_be
     org = org_with_findings(**with_targets())
     report(org, org.release(), outcomes)
     _, text = describe_delivery(org.record().deliveries[0])
-    assert text.endswith("some files may be public") is may_be_public
+    assert ("some files may be public, because the log does not say" in text) is may_be_public
 
 
 @pytest.mark.parametrize("outcomes", ["started staged", "started submitted", "started failed"])
@@ -83,10 +86,30 @@ def test_show_does_not_recommend_itself(outcomes: str, monkeypatch: pytest.Monke
     assert "quorumseal show" not in render(lambda screen: draw_record(screen, org.record(), CAROL))
 
 
-@pytest.mark.parametrize("outcomes", ["started refused", "started failed " * 3])
-def test_a_failed_delivery_says_where_the_cause_is(outcomes: str) -> None:
+@pytest.mark.parametrize("outcome", [DeliveryOutcome.REFUSED, DeliveryOutcome.FAILED])
+def test_no_retry_is_suggested_after_a_final_failure(outcome: DeliveryOutcome) -> None:
     org = org_with_findings(**with_targets())
-    report(org, org.release(), outcomes)
+    request = org.release()
+    report(org, request, "started")
+    org.now += SECOND
+    is_final = outcome is DeliveryOutcome.FAILED or None
+    declares(org, Receipt, "pub", request=request.digest, target="index", outcome=outcome, final=is_final)
+
+    record = org.record()
+    assert [command for _, command in next_commands(record, CAROL)] == ["quorumseal show widget@1.0"]
+    ((_, remark),) = list_remarks(record)
+    assert "for the cause. If the files are at fault, revoke this version" in remark
+
+
+def test_a_refusal_at_one_target_does_not_hide_that_another_needs_a_go_ahead() -> None:
+    org = org_with_findings(**with_targets(manual=True))
+    report(org, org.release(), "started refused", "deployer", "site")
+    assert next_commands(org.record(), CAROL)[-1] == ("To deliver it now:", "quorumseal publish widget@1.0")
+
+
+def test_a_failed_delivery_says_where_the_cause_is() -> None:
+    org = org_with_findings(**with_targets())
+    report(org, org.release(), "started failed " * 3)
     record = org.record()
     assert "the cause is in the publisher's output" in describe_delivery(record.deliveries[0])[1]
     assert "failed. The cause is in the publisher's" in situation_text(record.next_steps[0], record, CAROL)

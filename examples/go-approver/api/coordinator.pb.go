@@ -3590,10 +3590,10 @@ type ReleaseRecord_NextStep struct {
 	Signers []string `protobuf:"bytes,1,rep,name=signers,proto3" json:"signers,omitempty"`
 	// From least to most urgent, one of "wait" (for the end of a hold), "report", "replace-bundle" (an emergency's
 	// bundle was delivered), "attend-holder" (a key share holder needs its operator), "finish-delivery" (an
-	// upload is waiting at a registry), "withdraw" (a person must remove a revoked release), "publish", "request-again"
-	// (an approved release needs new approvals), "repeat" (a request ended without a decision), "rerun-job",
-	// "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto", "decide", "escalate-again",
-	// "object-again" (an objection never reached the log), "revoke", or "hold".
+	// upload is waiting at a registry, or cannot succeed without a fix), "withdraw" (a person must remove a revoked
+	// release), "publish", "request-again" (an approved release needs new approvals), "repeat" (a request ended
+	// without a decision), "rerun-job", "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto",
+	// "decide", "escalate-again", "object-again" (an objection never reached the log), "revoke", or "hold".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	// The digest of the request that the action applies to.
 	Request *string `protobuf:"bytes,3,opt,name=request,proto3,oneof" json:"request,omitempty"`

@@ -1838,10 +1838,10 @@ class ReleaseRecord(_message.Message):
         action: _builtins.str
         """From least to most urgent, one of "wait" (for the end of a hold), "report", "replace-bundle" (an emergency's
         bundle was delivered), "attend-holder" (a key share holder needs its operator), "finish-delivery" (an
-        upload is waiting at a registry), "withdraw" (a person must remove a revoked release), "publish", "request-again"
-        (an approved release needs new approvals), "repeat" (a request ended without a decision), "rerun-job",
-        "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto", "decide", "escalate-again",
-        "object-again" (an objection never reached the log), "revoke", or "hold".
+        upload is waiting at a registry, or cannot succeed without a fix), "withdraw" (a person must remove a revoked
+        release), "publish", "request-again" (an approved release needs new approvals), "repeat" (a request ended
+        without a decision), "rerun-job", "ratify", "cannot-finish" (the rules refuse everyone), "witness", "veto",
+        "decide", "escalate-again", "object-again" (an objection never reached the log), "revoke", or "hold".
         """
         request: _builtins.str
         """The digest of the request that the action applies to."""

@@ -48,7 +48,7 @@ def test_a_staged_upload_says_who_has_the_command() -> None:
     org = org_with_findings(**with_targets())
     report(org, org.release(), "started staged")
     with showing(org) as dashboard:
-        assert "to finish its delivery at the registry" in dashboard.get("/releases").text
+        assert "to finish its delivery" in dashboard.get("/releases").text
         page = dashboard.get("/releases/widget/1.0").text
     assert "with the stage ID, in the publisher's output. Approve only that stage." in page
     assert "Next step" not in page

@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from tests.coordinator.notifications.harness import Notifier
+from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import InMemoryOrg
@@ -73,23 +73,31 @@ def test_a_third_failed_delivery_prompts_for_publish_and_whoever_runs_it_is_told
     org, notifier, request = approved()
     report(org, request, "started failed " * 3)
     assert notifier.dispatch(MINUTE) == {
-        "Delivery to index failed: widget 1.0": "rita",
+        "Delivery to index failed: widget 1.0": "pub rita",
         "Action needed: widget 1.0": APPROVERS,
     }
     assert notifier.message("bob").command == "quorumseal publish widget@1.0"
     assert notifier.dispatch(DAY) == {}
     publish(org, request)
     report(org, request, "started refused")
-    assert notifier.dispatch(MINUTE) == {"Delivery to index refused: widget 1.0": "bob rita"}
+    assert notifier.dispatch(MINUTE) == {
+        "Delivery to index refused: widget 1.0": "bob pub rita",
+        "Action needed: widget 1.0": APPROVERS,
+    }
+    assert notifier.message("alice").command == "quorumseal show widget@1.0"
+    notifier.restart()
+    assert notifier.dispatch(DAY) == {}
 
 
 def test_all_members_are_notified_once_that_a_revoked_release_was_not_withdrawn() -> None:
     org, notifier, request = approved()
     report(org, request, "started delivered")
     org.release(action="revoke")
-    everybody = notifier.dispatch(MINUTE)["Do not use widget 1.0"]
+    assert notifier.dispatch(MINUTE)["Do not use widget 1.0"] == EVERYBODY
     report(org, request, "not-withdrawn")
-    assert notifier.dispatch() == {"Revoked, but not withdrawn from index: widget 1.0": everybody}
+    assert notifier.dispatch() == {
+        "Revoked, but not withdrawn from index: widget 1.0": "alice audit bob carol dan pub rita"
+    }
     report(org, request, "not-withdrawn")
     assert notifier.dispatch(5 * MINUTE) == {}
 
@@ -134,3 +142,21 @@ def test_members_are_told_not_to_approve_the_stage_of_a_release_that_is_being_st
     notifier.dispatch(MINUTE)
     org.submit_request(action="hold")
     assert "Do not let index publish widget 1.0" in notifier.dispatch(MINUTE)
+
+
+@pytest.mark.parametrize(
+    ("status_url", "advice"),
+    [
+        (None, "publish the updated status.json"),
+        ("https://acme.example/status.json", "from the status file at https://acme.example/status.json"),
+    ],
+)
+def test_a_revocation_asks_to_publish_the_status_file_only_if_it_has_no_url(
+    status_url: str | None, advice: str
+) -> None:
+    org = org_with_findings(signers=SIGNERS, notes=notes_with(status_url=status_url))
+    notifier = Notifier(org)
+    org.release()
+    org.release(action="revoke")
+    notifier.dispatch(MINUTE)
+    assert advice in notifier.message("alice", "revoked").notification.paragraphs[1]

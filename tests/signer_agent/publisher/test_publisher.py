@@ -211,14 +211,14 @@ def test_a_command_that_hangs_is_stopped(site: PublisherHarness, monkeypatch: py
 def test_a_slow_target_delays_no_other_and_runs_one_command_at_a_time(site: PublisherHarness) -> None:
     site.org.change(notes=notes_with(TARGET, replace(SITE, publisher="pub")))
     os.mkfifo(gate := site.ledger.with_suffix(".gate"))
-    site.home.write_settings(replace(site.home.read_settings(), publish={}))
     site.configure('cat "$0.gate"', name="site")
     site.release()
     second = site.release("2.0")
     # The in-memory coordinator is not thread-safe, so one command must be waiting before the other starts.
-    site.step()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(publisher, "own_targets", lambda _: [replace(SITE, publisher="pub")])
+        site.step()
     with gate.open("w"):
-        site.configure()
         for _ in range(2):
             assert site.step()
             join_worker()
@@ -341,6 +341,28 @@ def test_an_invalid_table_is_a_settings_error(site: PublisherHarness, table: str
     site.home.settings_file.write_text(f"{site.home.settings_file.read_text()}\n{table}\n")
     with pytest.raises(UserFacingError, match="Invalid setting in"):
         site.home.read_settings()
+
+
+def test_doctor_reports_a_failed_delivery_and_a_failed_withdrawal_until_they_succeed(
+    site: PublisherHarness,
+) -> None:
+    def examine() -> list[str]:
+        return [result.message for result in doctor_checks._examine_deliveries(site.agents.synced("pub"))]
+
+    site.configure(command="exit 1", withdraw="exit 1")
+    site.release()
+    assert examine() == []
+    site.work()
+    assert examine() == ["The last attempt to deliver widget 1.0 to index did not succeed"]
+
+    site.release(action="revoke")
+    site.work()
+    assert examine() == ["The revoked widget 1.0 is not withdrawn from index"]
+
+    site.configure()
+    site.restart()
+    site.work()
+    assert examine() == []
 
 
 def test_doctor_reports_what_would_keep_a_target_from_working(site: PublisherHarness) -> None:

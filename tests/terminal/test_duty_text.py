@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how screens word the next steps."""
+
+from quorumseal.terminal.duty_text import next_commands
+from quorumseal.terminal.summary_line import Viewer
+from tests.harness.findings import org_with_findings
+
+
+def test_an_emergency_says_how_many_people_to_call() -> None:
+    org = org_with_findings()
+    request = org.submit_request(action="break-glass")
+    ((label, _),) = next_commands(org.record(), Viewer())
+    assert label == "Call at least 2 of alice, bob, carol, and dan and ask them to run:"
+
+    org.approve(request, "carol")
+    ((label, _),) = next_commands(org.record(), Viewer())
+    assert label == "Call alice or bob and ask them to run:"
