@@ -344,10 +344,13 @@ def test_an_invalid_table_is_a_settings_error(site: PublisherHarness, table: str
 
 
 def test_doctor_reports_a_failed_delivery_and_a_failed_withdrawal_until_they_succeed(
-    site: PublisherHarness,
+    site: PublisherHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def examine() -> list[str]:
-        return [result.message for result in doctor_checks._examine_deliveries(site.agents.synced("pub"))]
+        results = doctor_checks.examine(site.home.directory)
+        return [result.message for result in results if result.command.endswith("index/output.log")]
+
+    monkeypatch.setattr("quorumseal.rpc.grpc_client.connect", lambda *_, **__: site.link)
 
     site.configure(command="exit 1", withdraw="exit 1")
     site.release()
