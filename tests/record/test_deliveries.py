@@ -93,3 +93,14 @@ def test_a_withdrawal_by_hand_is_a_duty_until_it_is_noticed_or_a_week_has_passed
     else:
         org.wait(7 * DAY)
     assert org.record().next_steps == ()
+
+
+def test_a_refused_delivery_stays_a_duty_after_a_later_version_until_it_is_revoked() -> None:
+    org = org_with_findings(**with_targets())
+    report(org, org.release("1.0"), "started refused")
+    report(org, org.release("1.1"), "started delivered")
+    (step,) = org.record("1.0").next_steps
+    assert (step.action, step.targets) == (PendingAction.FINISH_DELIVERY, ("index",))
+
+    org.release("1.0", "revoke")
+    assert org.record("1.0").next_steps == ()
