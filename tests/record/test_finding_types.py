@@ -157,3 +157,11 @@ def test_git_commits_come_only_from_the_findings_about_a_job_or_provenance() -> 
         for code, quote in quotes.items()
     ]
     assert git_commits([*found, *found]) == ("a" * 40, "b" * 64)
+
+
+def test_the_settings_of_an_image_are_shown_but_not_recorded() -> None:
+    settings = tuple(f"Env: TOKEN{number}=hunter2" for number in range(12))
+    image = fact("image", "widget, linux/amd64", settings)
+
+    assert arrange_findings([image])[0].excerpt == settings
+    assert read_findings(write_findings([image])) == (fact("image", "widget, linux/amd64"),)
