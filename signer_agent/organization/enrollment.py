@@ -4,7 +4,7 @@
 import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from itertools import count
+from itertools import chain, count
 from pathlib import Path
 from typing import Final
 
@@ -48,11 +48,15 @@ def check_same_member(home: AgentHome, invitation: Invitation) -> None:
 
 def other_home_error(home: AgentHome, reason: str) -> UserFacingError:
     """Return the error for an invitation that needs an agent home directory of its own."""
-    paths = (f"{home.directory}-{number}" for number in count(2))
-    unused_path = next(path for path in paths if not os.path.lexists(path))
-    command = AgentHome.find(unused_path).command("join")
+    command = AgentHome.find(find_unused_path(str(home.directory))).command("join")
     next_step = "Nothing was changed. To join in another directory, run:"
     return UserFacingError("usage.home", reason, next_step, command=command)
+
+
+def find_unused_path(path: str) -> str:
+    """Return ``path`` if nothing is there, or else ``path`` with the first free number."""
+    numbered = (f"{path}-{number}" for number in count(2))
+    return next(candidate for candidate in chain([path], numbered) if not os.path.lexists(candidate))
 
 
 def prepare_home(

@@ -61,6 +61,7 @@ from signer_agent.organization.rejoining import (
 )
 from signer_agent.organization.screens import TRANSFER_HINT, draw_code, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
+from signer_agent.organization.stolen_home import check_keys_usable
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
 
@@ -181,6 +182,10 @@ def _join_again(
     agent: Agent, screen: Screen, options: Options, invitation: Invitation | None, sent: SentCode | None
 ) -> int | None:
     """Follow a recovery, or use a new invitation. Return an exit code if the user has signed a new log."""
+    # Only an administrator's invitation replaces keys. A blocked administrator may need the operator's.
+    if invitation is not None and sent is not None:
+        check_keys_usable(agent, KeyOptions.of(options).source)
+
     with trying_address(agent, invitation):
         if follow_recovery(agent, screen, code=options.code, yes=options.yes):
             options.code = None  # The code was that of the restored log, and not that of the proposal.

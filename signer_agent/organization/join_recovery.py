@@ -71,7 +71,7 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
     if not is_forgotten and _loses_nothing(old, proposals):
         return False
 
-    with _reading_restored_log(agent) as restored:
+    with reading_whole_log(agent) as restored:
         new = restored.state
         if new is None:
             return False
@@ -131,7 +131,7 @@ def _loses_nothing(state: LogState | None, proposals: list[Proposal]) -> bool:
 
 
 @contextmanager
-def _reading_restored_log(agent: Agent) -> Iterator[Replica]:
+def reading_whole_log(agent: Agent) -> Iterator[Replica]:
     """Verify the coordinator's whole history into a temporary replica."""
     with (
         TemporaryDirectory(prefix="restored-", dir=agent.home.directory) as directory,

@@ -84,7 +84,8 @@ def run(options: Options) -> int:
         current = agent.listed_key()
         if current.id in state.blocked:
             reason = "Your key is blocked, so it cannot vouch for a new key"
-            raise UserFacingError("key.blocked", reason, "Get a new invitation, and join with a new --home.")
+            next_step = "Ask an administrator for a new invitation, and run:"
+            raise UserFacingError("key.blocked", reason, next_step, command=agent.home.command("join -"))
 
         chosen = _choose_key(agent, current, options, screen)
         new = Key.of(read_public_key(chosen.source))
