@@ -15,6 +15,8 @@ from quorumseal.channels.email_channel import EmailChannel
 from quorumseal.channels.notification import members
 from quorumseal.cli.doctor_results import DiagnosticResult, passed_check, warning
 from quorumseal.messages.duties import explain_duty
+from quorumseal.messages.pending_blocks import describe_key_duty
+from quorumseal.record.duties import find_key_duty
 from quorumseal.record.next_steps import PendingAction
 from quorumseal.record.release_record import make_record
 from quorumseal.replay.ceremony_state import ceremonies_of
@@ -26,7 +28,11 @@ from quorumseal.terminal.summary_line import Viewer
 
 
 def examine_duties(transaction: Transaction, state: LogState, at: datetime) -> Iterator[DiagnosticResult]:
-    """Warn of each piece of work that the rules let nobody finish."""
+    """Warn of blocked keys, and of each piece of work that the rules let nobody finish."""
+    if duty := find_key_duty(state, proposals=()):
+        next_step = "To revoke or unblock them, ask a policy administrator to run"
+        yield warning(describe_key_duty(duty), next_step, "quorumseal list")
+
     get_value = partial(read_value, transaction)
     for release in list_unfinished_releases(get_value, state, transaction, at=at):
         product, _, version = release.partition("@")

@@ -6,13 +6,14 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from coordinator.notifications.policy_summary import name_signers, summarize_changes
-from quorumseal.channels.notification import Notification, everybody, members
+from quorumseal.channels.notification import Notification, everybody
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
 from quorumseal.messages.formatting import unconfirmed_texts
-from quorumseal.messages.pending_blocks import list_pending_blocks
+from quorumseal.messages.pending_blocks import list_pending_blocks, suggest_for_key_duty
 from quorumseal.messages.status_size import find_size_warning
 from quorumseal.policy.threshold_keys import find_keys_to_accept
+from quorumseal.record.duties import find_key_duty
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import requester_keys
 from quorumseal.replay.key_blocks import keys_of
@@ -29,7 +30,7 @@ from quorumseal.terminal.times import day_text, time_text
 WARNING_DAYS: Final = (60, 30, 7, 1)
 """How many days before the policy expires the administrators are reminded."""
 _BLOCKED_KEY_TEXT: Final = (
-    "Approvals that this key signed no longer count toward open requests."
+    "Approvals that this key signed no longer count toward open requests, but your users still trust it."
     " The policy administrators must revoke or unblock the key."
 )
 
@@ -38,8 +39,9 @@ def draw_policy_events(
     state: LogState, history: LogHistory, proposals: Sequence[Proposal], *, at: datetime
 ) -> Iterator[Notification]:
     """Yield the notifications about the policy that currently apply, including those already sent."""
+    current = [proposal for proposal in proposals if proposal.policy.history == state.policy.lineage]
     yield from _draw_pending_blocks(state, at)
-    yield from _draw_blocks(state, history)
+    yield from _draw_blocks(state, history, current, at)
     yield from _draw_adoption(state, history)
 
     for pending in state.lagging_publishers:
@@ -54,9 +56,8 @@ def draw_policy_events(
             command="quorumseal doctor",
         )
 
-    for proposal in proposals:
-        if proposal.policy.history == state.policy.lineage:
-            yield _invite_administrators(proposal, state, at)
+    for proposal in current:
+        yield _invite_administrators(proposal, state, at)
 
     yield from _draw_expiry(state, at)
 
@@ -87,23 +88,40 @@ def _draw_pending_blocks(state: LogState, at: datetime) -> Iterator[Notification
         )
 
 
-def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
-    if not state.blocked:
+def _draw_blocks(
+    state: LogState, history: LogHistory, proposals: Sequence[Proposal], at: datetime
+) -> Iterator[Notification]:
+    """Tell everyone of blocked keys, and then remind the administrators who have to act once a day."""
+    duty = find_key_duty(state, proposals)
+    if duty is None:
         return
 
-    names = members(state) | {signer.name for signer in state.policy.signers}
-    for newest_block in history.find(index_keys.BLOCKS, newest=1):
-        for name in sorted(names):
-            if blocked := keys_of(name, state.policy, state.root) & state.blocked:
-                yield Notification(
-                    kind="key-blocked",
-                    about=" ".join(sorted(blocked)),
-                    at=newest_block.entry.at,
-                    to=everybody(state),
-                    subject=f"A key that belongs to {name} was blocked",
-                    paragraphs=(_BLOCKED_KEY_TEXT,),
-                    command="quorumseal policy show",
-                )
+    label, arguments = suggest_for_key_duty(duty)
+    for name in duty.owners:
+        blocked = keys_of(name, state.policy, state.root) & state.blocked
+        blocked_at = max(_find_block_time(key_id, history) for key_id in blocked)
+        notice = Notification(
+            kind="key-blocked",
+            about=" ".join(sorted(blocked)),
+            at=blocked_at,
+            to=everybody(state),
+            subject=f"A key that belongs to {name} was blocked",
+            paragraphs=(_BLOCKED_KEY_TEXT, f"{label}:"),
+            command=f"quorumseal {arguments}",
+        )
+        yield notice
+
+        days = (at - blocked_at).days
+        if days > 0:
+            due_at = blocked_at + timedelta(days=days)
+            yield replace(notice, round=str(days), at=due_at, to=frozenset(duty.signers))
+
+
+def _find_block_time(key_id: str, history: LogHistory) -> datetime:
+    """Return when a blocked key was last blocked, either by votes or by the policy of a new log."""
+    by_votes = history.find(index_keys.blocked(key_id), newest=1)
+    by_new_log = history.find(index_keys.carried_block(key_id), newest=1)
+    return max(stored.entry.at for stored in (*by_votes, *by_new_log))
 
 
 def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notification]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Describes the key blocks that still need a signature, for ``quorumseal list`` and for notifications."""
+"""Describes the key blocks that still need a signature or a new policy, for screens and notifications."""
 
 from collections.abc import Iterator, Set
 from datetime import datetime
@@ -8,8 +8,10 @@ from quorumseal.frozen import Frozen
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_config import offline_keys_of
 from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.record.next_steps import KeyDuty
 from quorumseal.replay.key_blocks import BlockVote, active_votes, has_signing_key
 from quorumseal.replay.log_state import LogState
+from quorumseal.terminal.formatting import names_text
 
 
 class PendingBlock(Frozen):
@@ -43,6 +45,23 @@ def list_pending_blocks(state: LogState, *, at: datetime) -> Iterator[PendingBlo
         others = policy.persons - {vote.signer}
         signers = frozenset(name for name in others if has_signing_key(name, policy, state.blocked))
         yield PendingBlock(vote=vote, signers=signers, arguments=arguments)
+
+
+def describe_key_duty(duty: KeyDuty) -> str:
+    """Say why blocked keys need the administrators, in a sentence without a final period."""
+    text = f"Keys of {names_text(duty.owners)} are blocked, but users still trust them"
+    if duty.is_proposed:
+        text += f". A policy change is waiting for {names_text(duty.signers, 'or')}"
+    return text
+
+
+def suggest_for_key_duty(duty: KeyDuty) -> tuple[str, str]:
+    """Return a label without a final colon, and the arguments of the command that advances the duty."""
+    if duty.is_proposed:
+        return "To review the policy change", "policy sign"
+
+    # A thief may have signed long before the block, so the default of --since is not good enough.
+    return "To revoke the keys now, give the last TIME (UTC) when they were safe", "policy sign --since TIME"
 
 
 def _find_arguments(owner: str, key_ids: Set[str], state: LogState) -> str | None:

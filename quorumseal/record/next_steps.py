@@ -75,6 +75,16 @@ class NextStep(Frozen, kw_only=False):
         return name in self.signers and not self.is_optional
 
 
+class KeyDuty(Frozen):
+    """The administrators' duty to revoke or unblock the blocked keys. It belongs to no release."""
+
+    owners: tuple[str, ...]
+    signers: tuple[str, ...]
+    """The administrators who have to act now."""
+    is_proposed: bool
+    """Whether a proposal would end this duty, so that only signatures are missing."""
+
+
 class UnloggedFacts(Frozen):
     """What the reader of a release knows about it apart from the log. None of it authorizes anything."""
 

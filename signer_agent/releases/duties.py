@@ -7,10 +7,12 @@ from typing import NamedTuple
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.next_steps import NextStep, PendingAction
+from quorumseal.record.duties import find_key_duty
+from quorumseal.record.next_steps import KeyDuty, NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.replay.ceremony_state import ceremonies_in_any_case
+from quorumseal.rules.proposals import Proposal
 from signer_agent.agent import Agent
 from signer_agent.releases.release_history import version_numbers
 from signer_agent.signing.statements import now
@@ -46,6 +48,13 @@ def duties_of(name: str, records: Iterable[ReleaseRecord]) -> list[Duty]:
                 own_reports = tuple(holder for holder in step.holders if holder.name == name)
                 duties.append(Duty(record, replace(step, holders=own_reports)))
     return _sort_duties(duties)
+
+
+def read_key_duty(agent: Agent, proposals: Iterable[Proposal]) -> KeyDuty | None:
+    """Return the duty to revoke or unblock keys, if there is one and the owner is an administrator."""
+    if agent.settings.name not in agent.state.root.persons:
+        return None
+    return find_key_duty(agent.state, proposals)
 
 
 def _sort_duties(duties: Iterable[Duty]) -> list[Duty]:
