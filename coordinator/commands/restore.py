@@ -290,5 +290,6 @@ def _damaged(description: str) -> UserFacingError:
     return UserFacingError(
         "backup.unusable",
         f"{description} is damaged, or is not a status file",
-        "Replace it with the status.json that your users download, and run this command again.",
+        "Replace it with the status.json that your users download, and run this command again. "
+        "If no intact copy is left, delete the file instead.",
     )

@@ -474,7 +474,8 @@ def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str])
         directory.command("coordinator restore status.json --new-log"),
     )
     screen.command(
-        "If no copy of status.json is left, run this instead, but a lost revocation could go unnoticed:",
+        "Without a copy of status.json, a lost revocation could go unnoticed. If none is left, stop the "
+        "coordinator, and run this instead:",
         directory.command("coordinator restore --new-log --no-status"),
     )
 
