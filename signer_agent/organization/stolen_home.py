@@ -7,7 +7,8 @@ the same path, so that everyday commands use the new keys. The old directory is 
 the record of what was signed on this computer, and of the owner's stops.
 
 Only the coordinator in the agent's saved settings is asked. Anyone can write an invitation, and a server at a
-false address could otherwise persuade the owner to give up a working agent.
+false address could otherwise persuade the owner to give up a working agent. The coordinator can lie too, so
+the new directory must pin the same root of trust (see ``enrollment.check_root_unchanged``).
 """
 
 import os
@@ -18,7 +19,7 @@ from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.organization.enrollment import find_unused_path
+from signer_agent.organization.enrollment import OLD_SUFFIX, find_unused_path
 from signer_agent.organization.join_recovery import reading_whole_log
 from signer_agent.organization.rejoining import is_listed
 from signer_agent.replica.own_stops import StopKind, find_effect, list_own_stops
@@ -65,7 +66,7 @@ def _has_distrusted_key(agent: Agent, state: LogState) -> bool:
 
 def _start_over_error(agent: Agent, reason: str, key_source: str | None) -> UserFacingError:
     directory = str(agent.home.directory)
-    old_directory = find_unused_path(f"{directory}-old")
+    old_directory = find_unused_path(directory + OLD_SUFFIX)
 
     arguments = "join -"
     if key_source is not None:
@@ -78,8 +79,9 @@ def _start_over_error(agent: Agent, reason: str, key_source: str | None) -> User
     error = UserFacingError(
         "usage.home",
         f"{reason}, so you need a new agent home directory",
-        "Nothing was changed, and your invitation was not used. Keep the old directory, which records what "
-        "you signed. To move it aside and join again, run:",
+        "Nothing was changed, and your invitation was not used. If you did not expect this, first call an "
+        "administrator. Keep the old directory, which records what you signed. To move it aside and join "
+        "again, run:",
         command=f"{move} && {agent.home.command(arguments)}",
     )
     error.warnings = tuple(_list_warnings(agent))

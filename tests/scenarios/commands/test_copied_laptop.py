@@ -13,7 +13,7 @@ import pytest
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.deploy.month import recipient_of, text_of
 from tests.harness.fake_clock import read_clock, set_clock, skip_time
-from tests.harness.process_org import OPERATOR, TARGET, THREE, CommandResult, ProcessOrg
+from tests.harness.process_org import OPERATOR, TARGET, THREE, CommandResult, ProcessOrg, open_process_org
 from tests.harness.terminal import Terminal, suggested
 from tests.harness.waiting import eventually
 from tests.signer_agent.publisher.harness import PythonIndex, build_wheel, running_pypiserver
@@ -98,6 +98,20 @@ def test_join_also_refuses_an_agent_that_can_no_longer_read_the_log(team: Proces
     refusal = team.run("dan", f"join {team.invite('reset dan')}", exit_code=2)
     assert "The coordinator says that your agent key is blocked" in refusal.text
     assert move_old_directory(team, "dan", refusal) == "join -"
+
+
+def test_a_directory_that_replaces_another_one_refuses_an_invented_organization(
+    team: ProcessOrg, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    block(team.create_organization())
+    with open_process_org(tmp_path_factory.mktemp("invented")) as invented:
+        invitation = invented.create_organization().invite("reset carol")
+        join = move_old_directory(team, "carol", team.run("carol", f"join {invitation}", exit_code=2))
+
+        refusal = Terminal(team, "carol", f"{join} --no-passphrase").finish(invitation, exit_code=3)
+
+    assert "serves another acme than the one that you trusted" in refusal.text
+    assert not (team.computer("carol") / ".quorumseal/agent-trust.json").exists()
 
 
 def test_a_refused_join_names_what_does_not_move_to_the_new_directory(team: ProcessOrg) -> None:
