@@ -81,10 +81,13 @@ def _list_rows(section: Sequence[ChangedFile]) -> Iterator[_Row]:
 
     summary = section[0].summary
     for path, copies in by_path.items():
-        if len(copies) == 1:
-            yield _Row(copies[0], copies[0].quoted_name, summary)
+        is_one_in_each_package = len({file.package for file in copies}) == len(copies)
+        if len(copies) > 1 and is_one_in_each_package:
+            worst = min(copies, key=lambda file: (file.severity.rank, file.is_generated))
+            yield _Row(worst, quote_untrusted_name(path), f"{len(copies)} copies, {summary}")
         else:
-            yield _Row(copies[0], quote_untrusted_name(path), f"{len(copies)} copies, {summary}")
+            for file in copies:
+                yield _Row(file, file.quoted_name, summary)
 
 
 def _choose_heading(file: ChangedFile) -> str:

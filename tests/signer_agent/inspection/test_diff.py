@@ -322,6 +322,13 @@ def test_the_file_list_has_every_path_of_a_shared_change(tmp_path: Path) -> None
     assert "· widget-1.1.tar.gz: docs/example.py new, +1" in rows
 
 
+def test_two_files_of_one_package_never_share_a_row_of_the_file_list(tmp_path: Path) -> None:
+    old, new = (tar(entry("w/src/a.js", text), entry("w/a.js", text)) for text in ("1\n", "2\n"))
+    rows = rows_of(change_of(tmp_path, old, new, ".tar"))
+    file_list = rows[rows.index("Files") :]
+    assert file_list[1:3] == ["· a.js +1 -1", "· src/a.js +1 -1"]
+
+
 def test_a_copy_with_a_warning_of_its_own_has_a_section_of_its_own(tmp_path: Path) -> None:
     old = {"widget/a.py": "a\n"}
     change = python_diff(tmp_path, {**old, "widget/b.txt": "import spy\n"}, {**old, "b.pth": "import spy\n"})
