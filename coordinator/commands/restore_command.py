@@ -199,7 +199,8 @@ def _check_status_file_exists(options: Options, files: Sequence[Path]) -> None:
     next_step = "Download it from where your users do, or ask the members for their newest copy. "
     if prefix := os.environ.get("QUORUMSEAL_COMMAND_PREFIX"):
         next_step += (
-            f'Copy it to the coordinator with "tar -c {shell_quote(str(missing))} | {prefix} tar -x". '
+            f'In its directory, copy it to the coordinator with "tar -c status.json | {prefix} tar -x", '
+            "and name it as status.json. "
         )
     next_step += (
         "Then run this command again. If no copy is left, you can continue without it, but a lost "

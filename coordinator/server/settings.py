@@ -114,7 +114,8 @@ class DataDirectory(Frozen):
         command = f"{prefix} {command}"
         if "status.json" in arguments.split():
             # The prefix runs the command in the data directory, where it cannot read the user's download.
-            command = f"tar -c status.json | {prefix} tar -x && {command}"
+            # Naming the file twice makes the copy fail if it is missing, so that no stale copy is used.
+            command = f"tar -c status.json | {prefix} tar -x status.json && {command}"
         return command
 
     def complete(self, error: UserFacingError) -> UserFacingError:
