@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The first stage of ``join``: sets up the agent home directory and enrolls its keys with the coordinator."""
 
-import glob
 import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
@@ -28,8 +27,6 @@ from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choos
 _CERTIFICATE: Final = "coordinator.pem"
 FIRST_FILES: Final = f"*.key agent.toml {_CERTIFICATE} replica.sqlite*"
 """The patterns of the files that ``join`` creates before it enrolls the keys."""
-OLD_SUFFIX: Final = "-old"
-"""Is added to the name of an agent home directory that is moved aside after a theft."""
 _ENROLLED: Final = "enrolled"
 """The name of the file that records which invitation was used to enroll the keys."""
 
@@ -54,21 +51,6 @@ def other_home_error(home: AgentHome, reason: str) -> UserFacingError:
     command = AgentHome.find(find_unused_path(str(home.directory))).command("join")
     next_step = "Nothing was changed. To join in another directory, run:"
     return UserFacingError("usage.home", reason, next_step, command=command)
-
-
-def check_root_unchanged(home: AgentHome, organization: str, first_root: str) -> None:
-    """Fail if the directory that this one replaces trusts another organization with the same name.
-
-    A hostile coordinator can claim that a key is blocked, so that its owner moves a working directory aside.
-    """
-    pattern = f"{glob.escape(home.directory.name)}{OLD_SUFFIX}*"
-    for directory in home.directory.parent.glob(pattern):
-        trust = AgentHome.find(str(directory)).read_trust()
-        if trust and trust.organization == organization and trust.root != first_root:
-            old = shell_quote(str(directory))
-            reason = f"This coordinator serves another {organization} than the one that you trusted in {old}"
-            next_step = "Do not trust this coordinator or the invitation, and warn your colleagues."
-            raise UserFacingError("join.mismatch", reason, next_step, cause="organization")
 
 
 def find_unused_path(path: str) -> str:

@@ -56,7 +56,7 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.agent import Agent
-from signer_agent.organization.enrollment import check_root_unchanged, own_keys
+from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.screens import (
     confirm_no_spare,
     draw_code,
@@ -274,7 +274,6 @@ class JoinConfirmation:
             reason = f"This coordinator serves the log of {state.root.organization}, not of {organization}"
             next_step = "Ask the coordinator's operator for a new invitation."
             raise UserFacingError("join.mismatch", reason, next_step, cause="organization")
-        check_root_unchanged(self._agent.home, organization, first_root)
 
         if self._has_confirmed(first_root, state.policy.lineage[0]):
             if self._code is not None:

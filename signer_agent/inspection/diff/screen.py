@@ -8,7 +8,6 @@ A malicious file therefore cannot imitate Quorumseal's own output.
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from io import StringIO
-from itertools import groupby
 from typing import Final, NamedTuple
 
 from quorumseal.record.severity import Severity
@@ -66,7 +65,11 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
 
 def _draw_file_list(screen: Screen, sections: Sequence[Sequence[ChangedFile]], style: OutputStyle) -> None:
     rows = [row for section in sections for row in _list_rows(section)]
-    for heading, group in groupby(rows, key=lambda row: _choose_heading(row.file)):
+    by_heading = defaultdict[str, list[_Row]](list)
+    for row in rows:
+        by_heading[_choose_heading(row.file)].append(row)
+
+    for heading, group in by_heading.items():
         screen.line()
         screen.line(heading)
         for row in group:
