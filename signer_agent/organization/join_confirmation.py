@@ -64,6 +64,7 @@ from signer_agent.organization.screens import (
     draw_marked,
     draw_policy,
 )
+from signer_agent.replica.errors import wrong_organization_error
 from signer_agent.replica.replica import Replica
 from signer_agent.signing.statements import now
 
@@ -172,6 +173,9 @@ class JoinConfirmation:
     def _advance_setup(self, *, waits: bool) -> LogState | None:
         """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""
         agent = self._agent
+        if agent.home.find_trusted_root():  # An organization that the user already trusts has a log.
+            raise wrong_organization_error(agent.settings.organization)
+
         pending = agent.transport.get_pending()
         if not pending.proposals:
             self._step = "join"

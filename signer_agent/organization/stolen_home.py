@@ -8,7 +8,7 @@ the record of what was signed on this computer, and of the owner's stops.
 
 Only the coordinator in the agent's saved settings is asked. Anyone can write an invitation, and a server at a
 false address could otherwise persuade the owner to give up a working agent. The coordinator can lie too, so
-the new directory must pin the same root of trust (see ``enrollment.check_root_unchanged``).
+the new directory inherits the root of trust (see ``AgentHome.find_trusted_root``).
 """
 
 import os
@@ -19,7 +19,8 @@ from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.organization.enrollment import OLD_SUFFIX, find_unused_path
+from signer_agent.home.home import OLD_SUFFIX
+from signer_agent.organization.enrollment import find_unused_path
 from signer_agent.organization.join_recovery import reading_whole_log
 from signer_agent.organization.rejoining import is_listed
 from signer_agent.replica.own_stops import StopKind, find_effect, list_own_stops

@@ -13,6 +13,7 @@ import pytest
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.deploy.month import recipient_of, text_of
 from tests.harness.fake_clock import read_clock, set_clock, skip_time
+from tests.harness.ports import free_address
 from tests.harness.process_org import OPERATOR, TARGET, THREE, CommandResult, ProcessOrg, open_process_org
 from tests.harness.terminal import Terminal, suggested
 from tests.harness.waiting import eventually
@@ -110,8 +111,24 @@ def test_a_directory_that_replaces_another_one_refuses_an_invented_organization(
 
         refusal = Terminal(team, "carol", f"{join} --no-passphrase").finish(invitation, exit_code=3)
 
-    assert "serves another acme than the one that you trusted" in refusal.text
+    assert "does not belong to the organization acme that you joined" in refusal.text
     assert not (team.computer("carol") / ".quorumseal/agent-trust.json").exists()
+    genuine = Terminal(team, "carol", "join -").finish(team.invite("reset carol"), "yes")
+    assert genuine.reply.startswith("carol/")
+
+
+def test_a_directory_that_replaces_another_one_signs_no_first_policy(team: ProcessOrg) -> None:
+    team.create_organization()
+    home = team.computer("carol") / ".quorumseal"
+    home.rename(home.with_name(".quorumseal-old"))
+    address = free_address()
+    signers = "--signer carol=engineering --signer mallory=engineering"
+    init = f"coordinator init acme-inc --product widget {signers} --address {address} --listen {address}"
+    invitations = team.run("invented", f"{init} --json").json["invitations"]
+    team.serve("invented")
+
+    join = f"join {invitations['carol']} --no-passphrase --yes --no-wait"
+    assert team.run("carol", join, exit_code=3).code == "root.not_pinned"
 
 
 def test_a_refused_join_names_what_does_not_move_to_the_new_directory(team: ProcessOrg) -> None:
