@@ -12,7 +12,7 @@ from quorumseal.record.next_steps import KeyDuty, NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.replay.ceremony_state import ceremonies_in_any_case
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposal_document import Proposal
 from signer_agent.agent import Agent
 from signer_agent.releases.release_history import version_numbers
 from signer_agent.signing.statements import now
