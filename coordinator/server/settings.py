@@ -114,8 +114,8 @@ class DataDirectory(Frozen):
         command = f"{prefix} {command}"
         if "status.json" in arguments.split():
             # The prefix runs the command in the data directory, where it cannot read the user's download.
-            # Naming the file twice makes the copy fail if it is missing, so that no stale copy is used.
-            command = f"tar -c status.json | {prefix} tar -x status.json && {command}"
+            # An earlier copy is deleted first, or it would take the place of a missing download.
+            command = f"{prefix} rm -f status.json && tar -c status.json | {prefix} tar -x && {command}"
         return command
 
     def complete(self, error: UserFacingError) -> UserFacingError:

@@ -148,7 +148,7 @@ def test_the_data_directory_comes_from_quorumseal_data_dir_and_not_the_old_varia
             None,
             "quorumseal coordinator restore status.json --data-dir NEW",
             (
-                "tar -c status.json | as-coordinator tar -x status.json && "
+                "as-coordinator rm -f status.json && tar -c status.json | as-coordinator tar -x && "
                 "as-coordinator quorumseal coordinator restore status.json --data-dir NEW"
             ),
         ),

@@ -85,7 +85,8 @@ def lose_server(team: ProcessOrg) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("has_status_file", [False, pytest.param(True, marks=pytest.mark.deep("recovery"))])
+@pytest.mark.deep("recovery")
+@pytest.mark.parametrize("has_status_file", [False, True])
 def test_a_replaced_server_delivers_sends_email_and_keeps_a_revocation(
     team: ProcessOrg, *, has_status_file: bool
 ) -> None:
@@ -107,6 +108,7 @@ def test_a_replaced_server_delivers_sends_email_and_keeps_a_revocation(
         if has_status_file:
             team.copy_to(REPLACEMENT, team.computer("user") / "status.json")
         else:
+            (team.computer(REPLACEMENT) / DIRECTORY / "status.json").write_text("An earlier copy.")
             missing = paste(team, REPLACEMENT, command, exit_code=2)
             assert "status.json does not exist" in missing.text
             command = find_suggestion(missing, "--no-status")
