@@ -156,11 +156,11 @@ def test_the_signed_findings_name_every_uninspected_file_or_warn_that_they_canno
 def test_a_long_change_to_one_controlling_file_does_not_push_another_out_of_the_signed_findings(
     tmp_path: Path,
 ) -> None:
-    hostile = {"a.lock": "".join(f"{number}\n" for number in range(100)), "z.toml": "spy"}
+    hostile = {"build.py": "".join(f"{number}\n" for number in range(100)), "hatch.toml": "spy"}
     old, new = (("1", {"w.tar.gz": source_distribution("1", files)}) for files in ({}, hostile))
     finding = examine(update(tmp_path, old, new)).findings[0]
     assert finding.message.endswith("(12 of 103 shown)")
-    assert finding.details[-2:] == ("z.toml (new)", "+ spy")
+    assert finding.details[-2:] == ("hatch.toml (new)", "+ spy")
 
 
 VERSIONS = ("0.9", "1.0", "1.0.1", "1.1", "1.9", "1.10", "2.0a1", "2.0rc1", "2.0", "2.0.post1", "10.0")

@@ -85,8 +85,12 @@ def test_list_counts_beyond_its_limit_and_suggests_the_queues(people: CliOrg) ->
     )
 
 
-@pytest.mark.parametrize("command", ["list", "show widget@1.0"])
-def test_administrators_see_the_rule_that_keeps_work_from_finishing(people: CliOrg, command: str) -> None:
+@pytest.mark.parametrize(
+    ("command", "most_urgent"), [("list", "policy sign --since TIME"), ("show widget@1.0", "policy edit")]
+)
+def test_administrators_see_the_rule_that_keeps_work_from_finishing(
+    people: CliOrg, command: str, most_urgent: str
+) -> None:
     people.org.submit_request()
     people.org.change(rules=(rule("release", QUORUM, "security"), *POLICY.rules[1:]))
     people.org.block("dan", "alice bob")
@@ -94,7 +98,8 @@ def test_administrators_see_the_rule_that_keeps_work_from_finishing(people: CliO
     text = people.run("alice", command).text
 
     assert "widget 1.0 cannot be finished. Too few eligible approvers" in text
-    assert text.endswith("quorumseal policy edit")
+    assert "quorumseal policy edit" in text
+    assert text.endswith(f"quorumseal {most_urgent}")
 
 
 def test_show_names_the_hold_that_a_ratification_has_to_wait_for(people: CliOrg) -> None:
