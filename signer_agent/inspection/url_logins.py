@@ -9,7 +9,9 @@ import re
 from typing import Final
 
 MAX_LOGIN_CHARS: Final = 4_000
-LOGIN: Final = rf"(?:[A-Za-z0-9_.~:+=!-]|%[0-9A-Fa-f]{{2}}){{1,{MAX_LOGIN_CHARS}}}@"
+_ESCAPE: Final = r"%(?!2[Ff]|3[Ff]|23|5[Cc])[0-9A-Fa-f]{2}"
+"""An encoded character that cannot end a host name. Behind a proxy, wget decodes an encoded slash."""
+LOGIN: Final = rf"(?:[A-Za-z0-9_.~:+=!-]|{_ESCAPE}){{1,{MAX_LOGIN_CHARS}}}@"
 """A shell expands none of these characters. A second ``@`` is excluded, because clients disagree about it."""
 _SCHEME: Final = r"\b(?ai:https?|(?:postgres|postgresql|mysql|mongodb|rediss?|amqps?)(?:\+\w{1,20})?)://"
 """``git`` and ``ssh`` do not belong here, because Git and npm can take their host from before the ``@``."""

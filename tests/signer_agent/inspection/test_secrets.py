@@ -61,7 +61,7 @@ def test_a_warning_names_a_file_of_an_unknown_kind_without_quoting_it(
 
 @pytest.mark.parametrize(
     "login",
-    ["alice:hunter2", "hunter2", "alice%40acme.example:hunter2", "a:hunter2%2F+=!", "a:" + "hunter2" * 100],
+    ["alice:hunter2", "hunter2", "alice%40acme.example:hunter2", "a:hunter2%24+=!", "a:" + "hunter2" * 100],
     ids=["password", "token", "email", "punctuation", "long"],
 )
 def test_the_login_of_a_url_is_masked_and_its_host_is_not(login: str) -> None:
@@ -94,6 +94,8 @@ def test_the_login_of_a_url_is_masked_and_its_host_is_not(login: str) -> None:
         "curl https://spy.example?@acme.example",
         "curl https://spy.example\\@acme.example",
         "curl https://*@acme.example",
+        "wget http://spy.example%2F@acme.example",
+        "wget http://spy.example:80%2f@acme.example",
         "curl https://%SPY%@acme.example",
         "git clone git://spy.example%2F@acme.example/a",
         "npm install git+ssh://git@spy.example:x@acme.example/a",
@@ -120,7 +122,7 @@ def test_a_login_is_masked_only_up_to_its_first_at_sign(command: str, quote: str
     [
         ("https://acme.example", "https://spy.example@acme.example", "MASKED@acme.example"),
         ("https://bob@acme.example", "https://spy.example@acme.example", "MASKED@acme.example"),
-        ("ssh://git@acme.example", "ssh://spy.example%2F@acme.example", "MASKED@acme.example"),
+        ("ssh://git@acme.example", "ssh://spy.example%2F@acme.example", "spy.example"),
         ("", "git+ssh://git@spy.example/a", "MASKED@spy.example"),
         ("", "postgres://app.user:hunter2@db/a", "MASKED@db"),
     ],
