@@ -215,7 +215,7 @@ def test_an_air_gapped_agent_is_installed_and_approves_without_network_libraries
     use_installation(team, "dan", computer)
     invitation = team.invite("add dan security")
     refusal = team.run("dan", f"join {invitation} --no-passphrase --yes", exit_code=2)
-    assert shlex.split(refusal.err.splitlines()[-1])[1:] == ["air-gapped", "agent"]
+    assert shlex.split(refusal.err.splitlines()[-1]) == [str(computer.source / "scripts/install"), "agent"]
     assert list(team.computer("dan").rglob("*.key")) == []
 
     team.run("dan", f"join {invitation} --no-passphrase --yes --out join.transfer")
