@@ -13,7 +13,7 @@ from quorumseal.rpc.errors import HALTED_CODES, RETRYABLE_CODES, write_fact
 MAX_MESSAGE_CHARACTERS: Final = 300
 _STATUSES: Final = {
     StatusCode.INTERNAL: r"coordinator\.internal_error",
-    StatusCode.UNAUTHENTICATED: r"caller\.(token|unknown|clock)|job\.token|invitation\.unknown",
+    StatusCode.UNAUTHENTICATED: r"caller\.(token|server|unknown|clock)|job\.token|invitation\.unknown",
     StatusCode.PERMISSION_DENIED: r".*\.not_allowed|key\.(blocked|unlisted)",
     StatusCode.RESOURCE_EXHAUSTED: r"limit\..*|.*(quota|too_many|no_room|full)",
     StatusCode.INVALID_ARGUMENT: r"(format|message|attachment)\..*|.*\.(signature|file_name|wrong_upload)"

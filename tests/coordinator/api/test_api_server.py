@@ -89,6 +89,7 @@ def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(grpc_
             published,
             artifacts=grpc_org.artifacts,
             listen=listen,
+            address=listen,
             tls=lambda: (shown[0].certificate, shown[0].key),
         )
 
