@@ -2,7 +2,21 @@
 """Implements ``quorumseal join``, which sets up an agent from an invitation.
 
 The command is resumable. If it is interrupted, or has to wait for other people, running it again continues
-from the state that is saved in the agent home directory.
+from the state that is saved in the agent home directory. These are its cases:
+
+1. The directory trusts no organization yet. The command creates and enrolls the keys, and pins the root of
+   trust that the user confirms. There may be no log yet, so it saves the invitation's server at once.
+   However, if an earlier run has downloaded the log, a new server must first serve that log.
+2. A member has no invitation. At the saved server, the command follows a recovery, if there is one.
+3. A member has an invitation. At the invitation's server, the command follows a recovery, enrolls the keys if
+   the policy does not list the agent, and checks the log. It then saves that server, and has an administrator
+   sign any proposal for a new log.
+4. A member has an administrator's invitation. The command first asks the saved server whether the keys are
+   blocked, in which case the member needs a new directory. It continues as in case 3, and also replaces the
+   signing key of an agent that the policy lists.
+
+An ``Agent`` never changes its server. ``open_agent`` returns one for the saved server, and ``open_agent_at``
+returns one for the invitation's. An air-gapped agent uses its transfer files in place of both.
 """
 
 import sys
@@ -51,13 +65,14 @@ from signer_agent.organization.join_recovery import follow_recovery
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.organization.rejoining import (
-    check_serves_own_log,
+    check_new_server,
     find_unlisted_keys,
     is_listed,
     needs_to_enroll,
+    open_agent_at,
     replace_lost_key,
     save_settings,
-    trying_address,
+    update_replica,
 )
 from signer_agent.organization.screens import TRANSFER_HINT, draw_code, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
@@ -116,20 +131,33 @@ def run(options: Options) -> int:
     with ExitStack() as stack:
         chosen = None
         if is_first_time and invitation is not None:
-            if not is_air_gapped:  # The keys in a transfer file can still be submitted after a failure.
+            if not is_air_gapped:
+                _check_server_of_unfinished_join(home, invitation)
+                # An air-gapped agent keeps its keys, because its transfer file can still be submitted.
                 stack.enter_context(undoing_refused_enrollment(home, invitation, FIRST_FILES))
             choice = KeyOptions.of(options)
             chosen = prepare_home(
                 home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes
             )
 
-        agent = stack.enter_context(open_agent(options, waits_seconds=0 if options.no_wait else inf))
+        at_saved_server = stack.enter_context(
+            open_agent(options, waits_seconds=0 if options.no_wait else inf)
+        )
         if chosen and chosen.made:
-            agent.cache_unlocked_key(chosen.source, chosen.made)
+            at_saved_server.cache_unlocked_key(chosen.source, chosen.made)
 
         if is_first_time:
+            agent = at_saved_server
             exit_code = _join_first_time(agent, screen, options, invitation, sent)
+        elif invitation is None:
+            agent = at_saved_server
+            exit_code = _join_without_invitation(agent, screen, options)
         else:
+            if (
+                sent is not None
+            ):  # A blocked administrator must still be able to use the operator's invitation.
+                check_keys_usable(at_saved_server, KeyOptions.of(options).source)
+            agent = at_saved_server if is_air_gapped else stack.enter_context(open_agent_at(home, invitation))
             exit_code = _join_again(agent, screen, options, invitation, sent)
         if exit_code is not None:
             return exit_code
@@ -149,6 +177,16 @@ def _can_resume(home: AgentHome, *, is_air_gapped: bool) -> bool:
     if not home.has_joined:
         return False
     return is_air_gapped or has_enrolled(home)
+
+
+def _check_server_of_unfinished_join(home: AgentHome, invitation: Invitation) -> None:
+    """Keep a user from confirming the log of one server while the agent saves the address of another."""
+    if not home.has_joined:
+        return
+
+    with open_agent_at(home, invitation) as at_invited_server:
+        if at_invited_server.refresh() is not None:
+            check_new_server(at_invited_server)
 
 
 def _join_first_time(
@@ -178,32 +216,35 @@ def _join_first_time(
     return ExitCode.WAITING if waits else ExitCode.DONE
 
 
+def _join_without_invitation(agent: Agent, screen: Screen, options: Options) -> int | None:
+    """Follow a recovery at the saved server. Return an exit code if the user has signed a new log."""
+    _follow_recovery(agent, screen, options)
+    if agent.replica.is_closed:
+        return _sign_new_log(agent, options)
+    return None
+
+
 def _join_again(
-    agent: Agent, screen: Screen, options: Options, invitation: Invitation | None, sent: SentCode | None
+    agent: Agent, screen: Screen, options: Options, invitation: Invitation, sent: SentCode | None
 ) -> int | None:
-    """Follow a recovery, or use a new invitation. Return an exit code if the user has signed a new log."""
-    # Only an administrator's invitation replaces keys. A blocked administrator may need the operator's.
-    if invitation is not None and sent is not None:
-        check_keys_usable(agent, KeyOptions.of(options).source)
+    """Use an invitation at its own server. Return an exit code if the user has signed a new log."""
+    _follow_recovery(agent, screen, options)
 
-    with trying_address(agent, invitation):
-        if follow_recovery(agent, screen, code=options.code, yes=options.yes):
-            options.code = None  # The code was that of the restored log, and not that of the proposal.
+    # After a split view, the replica accepts no update until the administrators have signed a new log.
+    if agent.replica.has_split_view:
+        check_new_server(agent)
+        exit_code = _sign_new_log(agent, options)
+        if exit_code is not None:
+            save_settings(agent, screen)
+            return exit_code
 
-        if invitation is None:
-            if agent.replica.is_closed:
-                return _sign_new_log(agent, options)
-            return None
-
-        # After a split view, no log verifies until the administrators have signed a new one.
-        if agent.replica.has_split_view:
-            exit_code = _sign_new_log(agent, options)
-            if exit_code is not None:
-                save_settings(agent, screen)
-                return exit_code
-
-        _use_invitation(agent, screen, options, invitation, sent)
+    _use_invitation(agent, screen, options, invitation, sent)
     return _sign_new_log(agent, options)
+
+
+def _follow_recovery(agent: Agent, screen: Screen, options: Options) -> None:
+    if follow_recovery(agent, screen, code=options.code, yes=options.yes):
+        options.code = None  # The code was that of the restored log, and not that of the proposal.
 
 
 def _use_invitation(
@@ -227,7 +268,8 @@ def _use_invitation(
     if enrolls:
         enroll(agent, invitation)
 
-    check_serves_own_log(agent)
+    check_new_server(agent)
+    update_replica(agent)
     if sent is not None:
         check_any_code(sent.code, agent)
     if options.code is not None:

@@ -138,7 +138,7 @@ def reading_whole_log(agent: Agent) -> Iterator[Replica]:
         closing(ReplicaDatabase(AgentHome(Path(directory), option=agent.home.option))) as database,
     ):
         restored = Replica(database)
-        pinned = agent.require_trust().root
+        pinned = agent.home.find_trusted_root()
         expected = PinnedOrganization(organization=agent.settings.organization, pinned=pinned)
         read_log(restored, agent.transport, expected, 0, agent.time_budget)
         yield restored
@@ -238,7 +238,7 @@ def _new_keys_error(name: str) -> UserFacingError:
 
 
 def _join_anew_error(agent: Agent) -> UserFacingError:
-    invitation = "" if agent.settings == agent.home.read_settings() else " -"  # Its address was not saved.
+    invitation = " -" if agent.has_unsaved_server else ""
     return UserFacingError(
         "log.seal",
         "Nothing was changed, because the coordinator's log lacks a policy that your copy has, or entries "

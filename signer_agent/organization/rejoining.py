@@ -2,19 +2,24 @@
 """The part of ``join`` that uses an invitation in an agent that already trusts an organization.
 
 Such an invitation gives the coordinator's new address, enrolls the keys again, or lets the owner replace a
-signing key whose passphrase is lost. Anyone can write an invitation, and a false address would cut the agent
-off from its organization. The agent therefore tries the invitation's address and certificate without saving
-them, and saves them only after that server has served a log that verifies and contains the whole replica.
+signing key whose passphrase is lost.
+
+Anyone can write an invitation, and a server at a saved address receives the member's statements, reasons, and
+files. An ordinary update of the replica proves nothing about a server, which only has to repeat the agent's
+own checkpoint. A new server must therefore serve the whole log itself (ADR 74). Until it has, nothing may
+call ``Agent.sync``, which sends the outbox. The server gets only:
+
+* Tokens, which work at no other server.
+* The replica's last checkpoint, from which a genuine coordinator learns that it has lost entries.
+* The public keys of an agent that the policy does not list, because it must enroll before it can read.
 """
 
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from quorumseal.cli.prompts import declined, is_confirmed
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
@@ -24,6 +29,7 @@ from quorumseal.rpc.invitations import Invitation
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome, Server
 from signer_agent.organization.enrollment import (
     enroll,
     other_home_error,
@@ -31,56 +37,77 @@ from signer_agent.organization.enrollment import (
     save_certificate,
     undoing_refused_enrollment,
 )
+from signer_agent.organization.join_recovery import reading_whole_log
 from signer_agent.organization.key_selection import KeyOptions, choose_key, find_key
 from signer_agent.replica.errors import explain
+from signer_agent.replica.sync import has_checkpoint
+
+
+def open_agent_at(home: AgentHome, invitation: Invitation) -> Agent:
+    """Open an agent that calls only the invitation's server. This does not change the settings."""
+    from quorumseal.rpc.grpc_client import fetch_certificate
+
+    certificate = fetch_certificate(invitation.address, invitation.fingerprint)
+    return Agent(home, server=Server(address=invitation.address, certificate=certificate))
+
+
+def check_new_server(agent: Agent) -> None:
+    """Fail unless the agent's server is the saved one, or serves a whole log that contains the replica."""
+    if not agent.has_unsaved_server:
+        return
+
+    # This comes before the download, because another process may extend the replica at any time.
+    state = agent.refresh()
+    with _explaining_refusal(agent), reading_whole_log(agent) as served:
+        if served.state is None:
+            raise _no_log_error(agent)
+
+        if state is not None and not has_checkpoint(served, state.checkpoint):
+            agent.read_unconfirmed()  # With an honest server, this fails and says how the logs differ.
+            raise _no_log_error(agent)
+
+
+def update_replica(agent: Agent) -> None:
+    """Read the server's new entries without sending any statement, and fail if there is no log."""
+    with _explaining_refusal(agent):
+        if agent.read_unconfirmed() is None:
+            raise _no_log_error(agent)
 
 
 @contextmanager
-def trying_address(agent: Agent, invitation: Invitation | None) -> Iterator[None]:
-    """Make an agent that has not connected yet use the invitation's address, without changing its files."""
-    if invitation is None or agent.is_air_gapped:
-        yield
-        return
-
-    from quorumseal.rpc.grpc_client import fetch_certificate
-
-    with TemporaryDirectory() as directory:
-        fetched = fetch_certificate(invitation.address, invitation.fingerprint)
-        certificate = save_certificate(Path(directory), fetched)
-        agent.settings = replace(agent.settings, coordinator=invitation.address, certificate=certificate)
-        yield
-
-
-def check_serves_own_log(agent: Agent) -> None:
-    """Fail unless the server's log verifies, has the pinned root of trust, and contains the whole replica."""
+def _explaining_refusal(agent: Agent) -> Iterator[None]:
+    """Add to an error from the invitation's server that the agent keeps its settings."""
     try:
-        if agent.read_unconfirmed() is not None:
-            return
+        yield
     except QuorumsealError as unexplained:
-        if unexplained.code != "caller.unknown":
-            error = explain(unexplained, agent.home.option)
-            error.lead = "Your agent's settings were not changed"
-            raise error from None
+        if unexplained.code == "caller.unknown":
+            raise other_home_error(
+                agent.home,
+                f"The coordinator at {agent.server.address} does not know your agent. The invitation is for "
+                f"another organization named {agent.settings.organization}, or you were removed",
+            ) from None
 
-    raise other_home_error(
-        agent.home,
-        f"The coordinator at {agent.settings.coordinator} does not know your agent. The invitation is for "
-        f"another organization named {agent.settings.organization}, or you were removed",
-    )
+        error = explain(unexplained, agent.home.option)
+        error.lead = "Your agent's settings were not changed"
+        raise error from None
+
+
+def _no_log_error(agent: Agent) -> UserFacingError:
+    reason = f"The server at {agent.server.address} does not have the log of {agent.settings.organization}"
+    next_step = "The invitation may be false. Call the operator, and confirm the coordinator's address."
+    return UserFacingError("join.mismatch", reason, next_step, cause="log")
 
 
 def save_settings(agent: Agent, screen: Screen) -> None:
-    """Save the settings that the agent has tried, and say so if the coordinator's address has changed."""
-    home = agent.home
-    tried = agent.settings
-    saved = home.read_settings()
-    if tried.certificate != saved.certificate:
-        tried = replace(tried, certificate=save_certificate(home.directory, tried.read_certificate()))
+    """Save the agent's settings and its server, which must have passed ``check_new_server``."""
+    former_address = agent.settings.coordinator
+    if agent.has_unsaved_server:
+        certificate = save_certificate(agent.home.directory, agent.server.certificate)
+        agent.settings = replace(agent.settings, coordinator=agent.server.address, certificate=certificate)
 
-    home.write_settings(tried)
-    agent.settings = tried
-    if tried.coordinator != saved.coordinator:
-        screen.say(Severity.FACT, f"Your agent now uses the coordinator at {tried.coordinator}.")
+    agent.home.write_settings(agent.settings)
+    if agent.settings.coordinator != former_address:
+        screen.say(Severity.FACT, f"Your agent now uses the coordinator at {agent.settings.coordinator}.")
 
 
 def is_listed(agent: Agent) -> bool:
@@ -139,7 +166,7 @@ def replace_lost_key(
 
     # This finds an expired invitation before the prompts. An interrupted run may have used it already.
     if not (agent.is_air_gapped or os.path.lexists(file)):
-        fetch_needs_signing_key(invitation, settings.read_certificate())
+        fetch_needs_signing_key(invitation, agent.server.certificate)
 
     screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
 

@@ -118,8 +118,8 @@ class LogDownload:
             needed = 2 * remaining + self._size
             Screen(sys.stderr).say(
                 Severity.FACT,
-                f"Downloading the log needs {needed / 1e6:,.0f} MB of free disk space, and keeps about "
-                f"{remaining / 1e6:,.0f} MB. If you interrupt it, run the command again to continue.",
+                f"Downloading the log needs {needed / 1e6:,.0f} MB of free disk space, and keeps up to "
+                f"{remaining / 1e6:,.0f} MB. If you interrupt it, run the command again.",
             )
             self._check_disk_space(needed)
 

@@ -10,6 +10,7 @@ _PHRASES: Final = {
     "decision.checks review": "these checks: ",
     "delivery.not_possible stopped": "cannot be delivered, because",
     "enrollment.unconfirmed fingerprint": "that the enrolled keys belong to",
+    "join.mismatch log": "does not have the log of",
     "key.kms replaced": "The signature from {key} does not match",
     "key.unlisted argument": "No policy has ever listed a signer named",
     "proposal.name missing": "--yes requires the name of another administrator's proposal",

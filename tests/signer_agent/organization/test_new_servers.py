@@ -1,0 +1,226 @@
+# SPDX-License-Identifier: Apache-2.0
+"""False and genuine invitations that name another server than the agent's saved one, with real processes."""
+
+import shutil
+import signal
+import threading
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coordinator.process.server_certificate import ServerTls, make_self_signed
+from quorumseal.rpc.grpc_client import GrpcTransport
+from quorumseal.rpc.invitations import SERVER_NAME, Invitation
+from quorumseal.rpc.rpc_failover import ChannelPool
+from quorumseal.rpc.transport import CoordinatorTimeBudget
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome
+from tests.harness.false_servers import CertificateAuthority, EchoServer, FalseServer, Relay
+from tests.harness.grpc_org import error_of
+from tests.harness.operator_cli import mark_database_as_unmoved
+from tests.harness.ports import free_address, free_port
+from tests.harness.process_org import NEW_KEY, OPERATOR, ProcessOrg
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+
+pytestmark = pytest.mark.slow
+
+
+def data_of(team: ProcessOrg) -> Path:
+    return team.computer(OPERATOR) / "quorumseal-coordinator"
+
+
+def home_of(team: ProcessOrg, name: str = "carol") -> AgentHome:
+    return AgentHome(team.computer(name) / ".quorumseal")
+
+
+def saved_address(team: ProcessOrg, name: str = "carol") -> str:
+    return home_of(team, name).read_settings().coordinator
+
+
+def invite_again(team: ProcessOrg, name: str = "carol") -> str:
+    return str(team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"])
+
+
+def trust_authority(team: ProcessOrg) -> CertificateAuthority:
+    authority = CertificateAuthority()
+    file = team.directory / "authority.pem"
+    file.write_bytes(authority.certificate)
+    team.environment["SSL_CERT_FILE"] = str(file)
+    return authority
+
+
+def install_certificate(team: ProcessOrg, tls: ServerTls) -> None:
+    (data_of(team) / "certificate.pem").write_bytes(tls.certificate)
+    (data_of(team) / "tls.key").write_bytes(tls.key)
+
+
+def serve_with_edit(team: ProcessOrg, old: str, new: str) -> None:
+    settings = data_of(team) / "coordinator.toml"
+    settings.write_text(settings.read_text().replace(old, new))
+    team.serve()
+
+
+def test_a_relay_cannot_use_a_members_token_at_the_real_coordinator(team: ProcessOrg) -> None:
+    certificate = (data_of(team.create_organization()) / "certificate.pem").read_bytes()
+    with Relay(team.address, certificate).running() as relay:
+        refusal = team.run("carol", f"join {relay.invite('carol')}", exit_code=None)
+
+    channels = ChannelPool(team.address, certificate, "acme", relay.tokens[0], 0, CoordinatorTimeBudget())
+    with closing(GrpcTransport(channels)) as stranger:
+        assert error_of(stranger.read_log, None, 0).code == "caller.server"
+    assert refusal.code == "caller.server"
+    assert "removed" not in refusal.text
+    assert saved_address(team) == team.address
+
+
+def test_a_server_that_echoes_the_checkpoint_is_not_saved_and_gets_no_statement(team: ProcessOrg) -> None:
+    team.create_organization().run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
+    team.run("carol", "list")
+    team.stop()
+    team.run("carol", "reject widget@1.0 --reason Embargoed. --yes", exit_code=None)
+    team.serve()
+
+    with EchoServer().running() as echo:
+        refusal = team.run("carol", f"join {echo.invite('carol')}", exit_code=None)
+
+    assert saved_address(team) == team.address
+    assert set(echo.methods) == {"ReadLog", "SubmitCosignature", "GetPendingChanges"}
+    assert refusal.code_and_cause == "join.mismatch log"
+    assert "Embargoed." in team.run("carol", "show widget@1.0", exit_code=None).text
+
+
+def test_a_server_that_has_only_the_start_of_the_log_is_not_saved(team: ProcessOrg) -> None:
+    with Agent(home_of(team.create_organization())) as agent:
+        start = agent.transport.read_log(None, 0)
+    team.run("carol", f"request widget@1.0 {team.build('1.0')} --yes")
+
+    class ServerWithStart(EchoServer):
+        def answer(self, path: str, request: bytes, context: Any, /) -> bytes:
+            if path.endswith("/ReadLog") and wire.ReadLogRequest.FromString(request).start_index == 0:
+                page = wire.ReadLogResponse(
+                    origin=start.origin, entries=start.entries, checkpoint=start.checkpoint, is_last_page=True
+                )
+                return page.SerializeToString()
+            return super().answer(path, request, context)
+
+    with ServerWithStart().running() as server:
+        refusal = team.run("carol", f"join {server.invite('carol')}", exit_code=None)
+
+    assert saved_address(team) == team.address
+    assert refusal.code_and_cause == "join.mismatch log"
+
+
+def test_a_new_signer_who_has_downloaded_the_log_saves_no_server_without_it(team: ProcessOrg) -> None:
+    line = team.create_organization().invite("add dave security")
+    assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
+
+    with EchoServer().running() as echo:
+        team.run("dave", f"join {echo.invite('dave')}", exit_code=3)
+
+    assert saved_address(team, "dave") == team.address
+    team.run("dave", f"join {team.code_option()} --yes")
+
+
+def test_an_empty_coordinator_is_not_saved_even_with_a_valid_verification_code(team: ProcessOrg) -> None:
+    code = team.create_organization().invite("reset carol").rpartition("/")[2]
+    address = free_address()
+    options = f"--product widget --signer carol=a --signer mallory=a --address {address} --listen {address}"
+    line = team.run("stranger", f"coordinator init acme {options} --json").json["invitations"]["carol"]
+    team.serve("stranger")
+
+    refusal = team.run("carol", f"join {line}/alice/{code} --no-passphrase", exit_code=None)
+
+    assert saved_address(team) == team.address
+    assert refusal.code == "usage.home"
+
+
+def test_a_false_host_that_is_listed_beside_the_real_one_gets_no_later_call(team: ProcessOrg) -> None:
+    authority = trust_authority(team.create_organization())
+    install_certificate(team, authority.issue("127.0.0.1"))
+    team.run("carol", f"join {invite_again(team)}")
+    false = FalseServer(f"127.0.0.2:{free_port()}", authority.issue("127.0.0.2"))
+    invitation = Invitation(name="carol", organization="acme", address=f"{false.address},{team.address}")
+
+    refusal = team.run("carol", f"join {invitation}", exit_code=None)
+    with false.running():
+        team.run("carol", "list", exit_code=None)
+
+    assert false.methods == []
+    assert refusal.code == "caller.server"
+
+
+def test_an_interrupted_join_leaves_the_agent_with_its_saved_server(team: ProcessOrg) -> None:
+    team.create_organization()
+    is_over = threading.Event()
+
+    class SilentServer(FalseServer):
+        def answer(self, *_: object) -> bytes:
+            is_over.wait(MAX_WAIT_SECONDS)
+            return b""
+
+    with SilentServer().running() as silent:
+        join = team.spawn("carol", f"join {silent.invite('carol')}")
+        eventually(lambda: silent.methods)
+        join.send_signal(signal.SIGINT)
+        team.finish(join, exit_code=130)
+        is_over.set()
+
+    team.run("carol", "fetch --status")
+
+
+def test_a_member_follows_new_certificates_a_renewal_and_a_new_standby(team: ProcessOrg) -> None:
+    authority = trust_authority(team.create_organization())
+    for tls in make_self_signed([SERVER_NAME]), authority.issue("127.0.0.1"):
+        install_certificate(team, tls)
+        team.run("carol", f"join {invite_again(team)}")
+        team.run("carol", "fetch --status")
+
+    install_certificate(team, authority.issue("127.0.0.1"))
+    team.run("carol", "fetch --status")
+
+    standby = f"127.0.0.3:{free_port()}"
+    team.stop()
+    serve_with_edit(team, 'address = "', f'address = "{standby},')
+    team.run("carol", "fetch --status")
+    team.run("carol", f"join {invite_again(team)}")
+    assert saved_address(team) == f"{standby},{team.address}"
+
+
+def test_an_invitation_replaces_a_lost_certificate_file(team: ProcessOrg) -> None:
+    (home_of(team.create_organization()).directory / "coordinator.pem").unlink()
+
+    team.run("carol", f"join {invite_again(team)}")
+
+    team.run("carol", "fetch --status")
+
+
+def test_a_reset_works_after_the_coordinator_has_moved(team: ProcessOrg) -> None:
+    team.create_organization().stop()
+    address = free_address()
+    serve_with_edit(team, team.address, address)
+    team.run("alice", f"join {invite_again(team, 'alice')}")
+
+    joined = team.run("carol", f"join {team.invite('reset carol')} --no-passphrase")
+
+    assert joined.reply.startswith("carol/")
+    assert saved_address(team) == address
+
+
+def test_a_moved_coordinator_learns_from_a_refused_join_that_it_has_lost_entries(team: ProcessOrg) -> None:
+    team.create_organization().stop()
+    old_copy = shutil.copytree(data_of(team), team.computer(OPERATOR) / "old-copy")
+    team.serve()
+    team.run("carol", f"request widget@1.0 {team.build('1.0')} --yes")
+    team.stop()
+    shutil.rmtree(data_of(team))
+    mark_database_as_unmoved(old_copy.rename(data_of(team)) / "coordinator.db")
+    serve_with_edit(team, team.address, free_address())
+
+    refusal = team.run("carol", f"join {invite_again(team)}", exit_code=3)
+
+    assert refusal.code == "log.behind"
+    assert saved_address(team) == team.address
+    assert "log.rolled_back" in team.run(OPERATOR, "coordinator run --check --json", exit_code=None).text
