@@ -79,3 +79,16 @@ def test_the_container_includes_all_packages_requires_hashes_and_does_not_run_as
     assert all(source.partition("/")[0] in allowed for source in copied)
     assert "--require-hashes" in CONTAINERFILE
     assert "\nUSER 10001:" in CONTAINERFILE
+
+
+def test_every_pip_command_that_requires_hashes_installs_only_wheels() -> None:
+    # To build a source distribution, pip downloads and runs build tools without checking any hash.
+    files = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *DEPLOY.rglob("*")]
+    commands = []
+    for file in files:
+        if file.is_file() and file.suffix != ".pyc":
+            lines = file.read_text(encoding="utf-8", errors="replace").replace("\\\n", " ").splitlines()
+            commands += [f"{file.name}: {line}" for line in lines if "--require-hashes" in line]
+
+    assert any(command.startswith("production.md") for command in commands)
+    assert [command for command in commands if not re.search("--only-binary[ =]:all:", command)] == []
