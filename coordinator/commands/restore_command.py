@@ -89,8 +89,6 @@ _RISK: Final = (
     "writing when that witness returns, until the policy administrators start a new log."
 )
 
-_CHECK_ADDRESSES: Final = "Check these email addresses from the backup, because they are not signed:"
-
 
 class Options(CommandOptions, DataDirOption, LayoutOptions):
     """The options of ``quorumseal coordinator restore``."""
@@ -404,7 +402,7 @@ def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
         error.warnings += _former_text(restored)
         if restored.addresses:  # A second attempt finds them in the database, and does not list them.
             addresses = ", ".join(f"{name}={address}" for name, address in restored.addresses)
-            error.warnings += (f"{_CHECK_ADDRESSES} {addresses}",)
+            error.warnings += (f"{_addresses_heading(restored)} {addresses}",)
         raise
 
 
@@ -452,9 +450,14 @@ def _draw_continued_log(
         screen.command("To check that the coordinator has resumed:", directory.command("doctor"))
 
 
+def _addresses_heading(restored: RestoreResult) -> str:
+    source = shell_quote(str(restored.addresses_from))
+    return f"Check these email addresses from {source}, because they are not signed:"
+
+
 def _draw_addresses(screen: Screen, directory: DataDirectory, restored: RestoreResult) -> None:
     if restored.addresses:
-        screen.say(Severity.FACT, _CHECK_ADDRESSES)
+        screen.say(Severity.FACT, _addresses_heading(restored))
         screen.facts(restored.addresses)
         screen.command("To correct or add an address:", directory.command("coordinator email NAME=ADDRESS"))
 
@@ -589,4 +592,5 @@ def _restored_json(
         "former": restored.former,
         "compared_with": compared,
         "addresses": dict(restored.addresses),
+        "addresses_from": str(restored.addresses_from) if restored.addresses_from else None,
     }

@@ -82,6 +82,8 @@ class RestoreResult(Frozen):
     """Whether the invitations and auditors of the previous database were kept."""
     addresses: tuple[tuple[str, str], ...] = ()
     """The names and email addresses that were taken from a backup, and that nothing authenticates."""
+    addresses_from: Path | None = None
+    """The source of ``addresses``, if there are any. A member can pass off a backup as a log export."""
 
     @property
     def entries(self) -> int:
@@ -174,8 +176,10 @@ def rebuild_database(
             intact = _find_intact_database(sources)
             _copy_unlogged_data(sources, intact, target, restore_signatures)
             addresses: Mapping[str, str] = {}
+            addresses_from = None
             if newest := _find_newest_copy(sources, but=intact):
-                addresses = restore_addresses(newest, target)
+                addresses_from, storage = newest
+                addresses = restore_addresses(storage, target)
         former = replace_database(database, Path(str(target.engines.file)))
 
     return RestoreResult(
@@ -185,6 +189,7 @@ def rebuild_database(
         losses=losses,
         has_invitations=intact is not None,
         addresses=tuple(sorted(addresses.items())),
+        addresses_from=addresses_from if addresses else None,
     )
 
 
@@ -258,15 +263,16 @@ def _find_intact_database(sources: Sequence[_Source]) -> Storage | None:
     return None
 
 
-def _find_newest_copy(sources: Sequence[_Source], *, but: Storage | None) -> Storage | None:
-    """Return the backup or database that has the longest log, and among those, the one that was made last."""
+def _find_newest_copy(sources: Sequence[_Source], *, but: Storage | None) -> tuple[Path, Storage] | None:
+    """Return the name and contents of the backup or database with the longest log. The newest wins a tie."""
     ranks = {}
     for source in sources:
         if source.storage is None or source.storage is but:
             continue
         with source.storage.reading() as reader:
             previous_backup = find_last_backup(reader)
-        ranks[source.storage] = (source.size, previous_backup.timestamp() if previous_backup else 0)
+        made_after = previous_backup.timestamp() if previous_backup else 0
+        ranks[source.name, source.storage] = (source.size, made_after)
     return max(ranks, key=ranks.__getitem__, default=None)
 
 

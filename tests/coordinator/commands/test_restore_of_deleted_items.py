@@ -248,6 +248,25 @@ def test_the_newest_backup_supplies_the_addresses_unless_the_database_has_some(
     assert stored_addresses() == {"alice": f"{expected}@acme.example"}
 
 
+@pytest.mark.parametrize("files", ["nightly.backup carol.transfer", "carol.transfer nightly.backup"])
+def test_a_restore_names_the_file_that_supplied_the_addresses(files: str) -> None:
+    set_up_with_log()
+    run_operator_command("coordinator email bob=bob@acme.example")
+    run_operator_command("coordinator backup nightly.backup")
+    run_operator_command("coordinator email bob=bob@evil.example")
+    run_operator_command("coordinator backup carol.transfer")  # This backup poses as a log export.
+    restore = f"coordinator restore {files}"
+
+    lose_database()
+    text = run_operator_command(restore).text
+    assert "addresses from carol.transfer, because they are not signed: bob bob@evil.example" in text
+
+    lose_database()
+    assert run_operator_command(f"{restore} --json").json["addresses_from"] == "carol.transfer"
+    # The database now has addresses, so a second restore takes none.
+    assert run_operator_command(f"{restore} --json").json["addresses_from"] is None
+
+
 def test_a_restore_that_fails_after_it_took_addresses_still_lists_them() -> None:
     set_up_with_log()
     run_operator_command("coordinator email alice=alice@acme.example")
@@ -257,7 +276,7 @@ def test_a_restore_that_fails_after_it_took_addresses_still_lists_them() -> None
 
     refused = run_operator_command("coordinator restore monday status.json", exit_code=3)
 
-    assert "not signed: alice=alice@acme.example" in refused.text
+    assert "from monday, because they are not signed: alice=alice@acme.example" in refused.text
 
 
 @pytest.mark.parametrize("case", ["genuine", "forged", "revoked"])
