@@ -329,6 +329,16 @@ def test_two_files_of_one_package_never_share_a_row_of_the_file_list(tmp_path: P
     assert file_list[1:3] == ["· a.js +1 -1", "· src/a.js +1 -1"]
 
 
+def test_binary_files_with_different_new_contents_never_share_a_section(tmp_path: Path) -> None:
+    # Binary files have no lines, so only their digests tell the two changes apart.
+    old = tar(entry("w/a", b"\x00\xff1"), entry("w/b", b"\x00\xff1"))
+    new = tar(entry("w/a", b"\x00\xff2"), entry("w/b", b"\x00\xff3"))
+    change = change_of(tmp_path, old, new, ".tar")
+    sections = [[file.name for file in section] for section in change.sections]
+    assert ["a"] in sections
+    assert ["b"] in sections
+
+
 def test_a_copy_with_a_warning_of_its_own_has_a_section_of_its_own(tmp_path: Path) -> None:
     old = {"widget/a.py": "a\n"}
     change = python_diff(tmp_path, {**old, "widget/b.txt": "import spy\n"}, {**old, "b.pth": "import spy\n"})

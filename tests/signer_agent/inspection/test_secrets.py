@@ -39,11 +39,13 @@ def code_with(url: str) -> Inventory:
         (source, ".env"),
         (source, ".pypirc"),
         (source, "id_ed25519"),
+        (source, "setup.cfg.bak"),
         (source, "requirements/.env"),
         (npm, "node_modules/a/.npmrc"),
         (npm, ".hooks/.env"),
         (jar, "META-INF/spring/db.properties"),
         (jar, "META-INF/services/.env"),
+        (deb, "DEBIAN/config.env"),
         (deb, "DEBIAN/.env"),
     ],
 )

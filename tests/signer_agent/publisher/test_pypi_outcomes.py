@@ -103,6 +103,19 @@ def test_another_file_that_a_cache_hid_during_the_upload_is_not_delivered(
     assert f"not among this target's files: '{name.rstrip('/')}'" in result.err
 
 
+def test_another_file_stops_every_upload_even_if_it_is_yanked(index: FakePyPI, tmp_path: Path) -> None:
+    # A thief can undo the yank, and pip can install a yanked file for a pinned version.
+    name = "widget-1.0.0-1-py3-none-any.whl"
+    index.files[name] = b"malware"
+    index.link_attributes = "data-yanked"
+
+    result = deliver(tmp_path)
+
+    assert result.exit == 65, result.text
+    assert f"not among this target's files: '{name}'" in result.err
+    assert "POST" not in index.methods
+
+
 @pytest.mark.parametrize(("attributes", "code"), [('data-requires-python="&lt;3"', 67), ("data-yanked", 76)])
 def test_an_upload_that_pip_would_skip_is_not_delivered(
     index: FakePyPI, tmp_path: Path, attributes: str, code: int

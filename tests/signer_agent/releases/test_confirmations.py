@@ -85,6 +85,17 @@ def test_a_confirmation_names_only_the_agents_that_have_the_stop(people: CliOrg,
     assert people.run("carol", WAIT).text == f"{CONFIRMED} alice, carol, dan, and pub have {EVERY_STOP}."
 
 
+@pytest.mark.policy(log=witnessed_log("alice bob carol dan", 3))
+def test_a_confirmation_omits_an_agent_that_has_only_an_older_stop(people: CliOrg) -> None:
+    people.org.change()
+    people.agent_factory.synced("bob")  # Bob has the new policy, but never receives the veto.
+    people.org.submit_request()
+    people.run("carol", VETO)
+    for name in "alice", "dan":
+        people.agent_factory.synced(name)
+    assert people.run("carol", WAIT).text == f"{CONFIRMED} alice, carol, and dan have {EVERY_STOP}."
+
+
 def test_a_confirmation_ends_a_long_list_with_a_count(people: CliOrg) -> None:
     report = confirmations.StopReport(subject="your veto", acknowledged_by=frozenset("abcdefghijkl"))
     printed = io.StringIO()
