@@ -6,6 +6,7 @@ invalid.
 """
 
 import logging
+import os
 import threading
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -39,6 +40,7 @@ from quorumseal.proofs.signatures.dsse import Envelope, Signature
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.salt import LOG_SALT_BYTES
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
@@ -146,10 +148,13 @@ def adopt_first_valid(
     state_machine: CoordinatorStateMachine, complete: list[Proposal], keys: LogKeys
 ) -> None:
     """Adopt the first of the fully signed proposals that is still valid, if any."""
+    is_first = state_machine.state is None
     for proposal in complete:
         with suppress(QuorumsealError):  # The proposal is stale or expired, or its log key is missing.
             keys.key_for(proposal.policy.log)
             state_machine.adopt_policy(proposal)
+            if is_first:
+                state_machine.add_salt(os.urandom(LOG_SALT_BYTES))
             return
 
 

@@ -16,8 +16,8 @@ result.
 
 Each new entry must first pass the kernel's rules for witnesses (W1 to W5 in docs/reference/specification.md).
 An entry that fails them is never stored. The kernel does not interpret entries of the type ``note``, so this
-package uses note entries for its own records: cosignatures (``cosignatures`` and ``stops``) and signed
-declarations (``extensions_and_reports``, ``key_blocks``, and ``receipts``). If the log
+package uses note entries for its own records: a ``salt``, cosignatures (``cosignatures`` and ``stops``), and
+signed declarations (``extensions_and_reports``, ``key_blocks``, and ``receipts``). If the log
 contains an invalid note entry, the replay stores that entry but ignores it.
 
 After data loss, or when its status file fills up, an organization can start a new log that inherits the

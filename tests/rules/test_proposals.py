@@ -10,6 +10,7 @@ from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.salt import LOG_SALT_BYTES, is_salt
 from quorumseal.rules.proposals import (
     Enrollment,
     awaited_signers,
@@ -341,3 +342,13 @@ def test_a_key_adds_a_signature_only_if_it_counts_and_its_owner_has_not_signed()
     assert useful() == ["bob", "carol"]
     org.block("carol", "dan rita")
     assert useful() == ["bob"]
+
+
+def test_a_salt_after_the_first_policy_is_one_that_readers_recognize() -> None:
+    store = MemoryStore()
+    state_machine = CoordinatorStateMachine(None, store, at=START)
+    state_machine.adopt_policy(first_proposal())
+
+    state_machine.add_salt(bytes(LOG_SALT_BYTES))
+
+    assert is_salt(store.entries[2].entry, 2)
