@@ -21,11 +21,12 @@ from quorumseal.system.files import read_bytes, remove_file, replace_file, write
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.home.home import AgentHome, AgentSettings
+from signer_agent.home.home import AgentHome, AgentSettings, Server
 from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrollment
 
 _CERTIFICATE: Final = "coordinator.pem"
-FIRST_FILES: Final = f"*.key agent.toml {_CERTIFICATE} replica.sqlite*"
+_REPLICA_FILES: Final = "replica.sqlite*"
+FIRST_FILES: Final = f"*.key agent.toml lock {_CERTIFICATE} {_REPLICA_FILES}"
 """The patterns of the files that ``join`` creates before it enrolls the keys."""
 _ENROLLED: Final = "enrolled"
 """The name of the file that records which invitation was used to enroll the keys."""
@@ -79,13 +80,19 @@ def prepare_home(
         The signing key, if this call selected or created one.
     """
     earlier = home.read_settings() if home.has_joined else None
-    if is_air_gapped:
-        certificate = None
-        needs_signing_key = True
-    else:
-        certificate, needs_signing_key = _contact_coordinator(invitation, is_new=not earlier)
+    server = (
+        Server(address=invitation.address, certificate=None) if is_air_gapped else fetch_server(invitation)
+    )
 
-    home.make_directory()
+    # Nothing that another server has said still counts, because its invitation may have been false.
+    is_new_server = earlier is None or not earlier.has_server(server)
+    needs_first_key = False
+    if is_new_server and not (earlier and earlier.key):
+        needs_first_key = is_air_gapped or _fetch_needs_signing_key(invitation, server)
+    if is_new_server:
+        for file in home.directory.glob(_REPLICA_FILES):
+            remove_file(str(file))
+
     settings = earlier or AgentSettings(
         name=invitation.name,
         organization=invitation.organization,
@@ -96,7 +103,6 @@ def prepare_home(
     # The coordinator may have rejected the key from an earlier run, so the user can select a different key.
     has_key_option = bool(choice.source) or choice.is_new
     chooses_again = settings.key and has_key_option and not has_enrolled(home)
-    needs_first_key = needs_signing_key and earlier is None
     chosen = None
     if chooses_again or needs_first_key:
         chosen = choose_key(choice, home.directory / "signing.key", screen, yes=yes)
@@ -106,7 +112,7 @@ def prepare_home(
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
 
-    pinned = save_certificate(home.directory, certificate)
+    pinned = save_certificate(home.directory, server.certificate)
     home.write_settings(replace(settings, coordinator=invitation.address, certificate=pinned))
     return chosen
 
@@ -200,14 +206,18 @@ def own_keys(agent: Agent) -> tuple[Key, ...]:
     return tuple(Key.of(read_public_key(source)) for source in sources if source)
 
 
-def _contact_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
-    """Return the coordinator's TLS certificate, and whether a new member needs a signing key."""
-    from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
+def fetch_server(invitation: Invitation) -> Server:
+    """Return an invitation's server, with the certificate that matches the invitation's fingerprint."""
+    from quorumseal.rpc.grpc_client import fetch_certificate
 
     certificate = fetch_certificate(invitation.address, invitation.fingerprint)
-    if not is_new:
-        return certificate, False
-    return certificate, fetch_needs_signing_key(invitation, certificate)
+    return Server(address=invitation.address, certificate=certificate)
+
+
+def _fetch_needs_signing_key(invitation: Invitation, server: Server) -> bool:
+    from quorumseal.rpc.grpc_client import fetch_needs_signing_key
+
+    return fetch_needs_signing_key(invitation, server.certificate)
 
 
 def save_certificate(directory: Path, certificate: bytes | None) -> Path | None:

@@ -5,8 +5,8 @@ The command is resumable. If it is interrupted, or has to wait for other people,
 from the state that is saved in the agent home directory. These are its cases:
 
 1. The directory trusts no organization yet. The command creates and enrolls the keys, and pins the root of
-   trust that the user confirms. There may be no log yet, so it saves the invitation's server at once.
-   However, if an earlier run has downloaded the log, a new server must first serve that log.
+   trust that the user confirms. There may be no log yet, so it saves the invitation's server at once,
+   and discards any unconfirmed log that came from another server.
 2. A member has no invitation. At the saved server, the command follows a recovery, if there is one.
 3. A member has an invitation. At the invitation's server, the command follows a recovery, enrolls the keys if
    the policy does not list the agent, and checks the log. It then saves that server, and has an administrator
@@ -129,12 +129,17 @@ def run(options: Options) -> int:
 
     is_first_time = not home.has_joined or home.read_trust() is None
     with ExitStack() as stack:
+        # The keys in a transfer file can still be submitted after a failure, so they are kept.
+        if is_first_time and invitation is not None and not is_air_gapped:
+            stack.enter_context(undoing_refused_enrollment(home, invitation, FIRST_FILES))
+
+        lock = stack.enter_context(ExitStack())
+        if is_first_time:  # Another join must not save its server while the user confirms this one's log.
+            home.make_directory()
+            lock.enter_context(home.running(next_step='Stop the other "quorumseal join", and try again.'))
+
         chosen = None
         if is_first_time and invitation is not None:
-            if not is_air_gapped:
-                _check_server_of_unfinished_join(home, invitation)
-                # An air-gapped agent keeps its keys, because its transfer file can still be submitted.
-                stack.enter_context(undoing_refused_enrollment(home, invitation, FIRST_FILES))
             choice = KeyOptions.of(options)
             chosen = prepare_home(
                 home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes
@@ -149,6 +154,7 @@ def run(options: Options) -> int:
         if is_first_time:
             agent = at_saved_server
             exit_code = _join_first_time(agent, screen, options, invitation, sent)
+            lock.close()
         elif invitation is None:
             agent = at_saved_server
             exit_code = _join_without_invitation(agent, screen, options)
@@ -177,16 +183,6 @@ def _can_resume(home: AgentHome, *, is_air_gapped: bool) -> bool:
     if not home.has_joined:
         return False
     return is_air_gapped or has_enrolled(home)
-
-
-def _check_server_of_unfinished_join(home: AgentHome, invitation: Invitation) -> None:
-    """Keep a user from confirming the log of one server while the agent saves the address of another."""
-    if not home.has_joined:
-        return
-
-    with open_agent_at(home, invitation) as at_invited_server:
-        if at_invited_server.refresh() is not None:
-            check_new_server(at_invited_server)
 
 
 def _join_first_time(

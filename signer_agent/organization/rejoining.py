@@ -29,9 +29,10 @@ from quorumseal.rpc.invitations import Invitation
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.home.home import AgentHome, Server
+from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import (
     enroll,
+    fetch_server,
     other_home_error,
     own_keys,
     save_certificate,
@@ -45,10 +46,7 @@ from signer_agent.replica.sync import has_checkpoint
 
 def open_agent_at(home: AgentHome, invitation: Invitation) -> Agent:
     """Open an agent that calls only the invitation's server. This does not change the settings."""
-    from quorumseal.rpc.grpc_client import fetch_certificate
-
-    certificate = fetch_certificate(invitation.address, invitation.fingerprint)
-    return Agent(home, server=Server(address=invitation.address, certificate=certificate))
+    return Agent(home, server=fetch_server(invitation))
 
 
 def check_new_server(agent: Agent) -> None:

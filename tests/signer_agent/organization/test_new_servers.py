@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """False and genuine invitations that name another server than the agent's saved one, with real processes."""
 
+import json
 import shutil
 import signal
 import threading
@@ -113,15 +114,54 @@ def test_a_server_that_has_only_the_start_of_the_log_is_not_saved(team: ProcessO
     assert refusal.code_and_cause == "join.mismatch log"
 
 
-def test_a_new_signer_who_has_downloaded_the_log_saves_no_server_without_it(team: ProcessOrg) -> None:
+def test_the_first_checkpoint_covers_a_salt_that_is_never_published(team: ProcessOrg) -> None:
+    team.create_organization().release("1.0")
+    team.publish("widget@1.0")
+    with Agent(home_of(team)) as agent:
+        policy, _, note, *_ = map(json.loads, agent.transport.read_log(None, 0).entries)
+
+    assert note["at"] == policy["at"]
+    published = [file.read_text() for file in team.computer("consumer").glob("*.json")]
+    assert len(published) > 1
+    assert note["body"]["salt"] not in "".join(published)
+    team.run("carol", "audit check")
+
+
+def test_a_new_signer_cannot_confirm_the_real_log_at_a_false_server(team: ProcessOrg) -> None:
     line = team.create_organization().invite("add dave security")
     assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
 
     with EchoServer().running() as echo:
-        team.run("dave", f"join {echo.invite('dave')}", exit_code=3)
+        team.run("dave", f"join {echo.invite('dave')} --no-wait", exit_code=None)
+        team.run("dave", f"join {team.code_option()} --yes --no-wait", exit_code=None)
 
+    assert home_of(team, "dave").read_trust() is None
+    assert team.join("dave", line).reply
     assert saved_address(team, "dave") == team.address
-    team.run("dave", f"join {team.code_option()} --yes")
+
+
+def test_a_false_first_invitation_does_not_block_the_genuine_one(team: ProcessOrg) -> None:
+    line = team.create_organization().invite("add dave security")
+    with FalseServer().running() as false:  # Its empty answer says that Dave needs no signing key.
+        team.run("dave", f"join {false.invite('dave')} --no-wait")
+
+    assert team.join("dave", line).reply
+
+
+def test_a_second_join_cannot_change_the_server_while_the_first_one_waits(team: ProcessOrg) -> None:
+    options = (
+        f"--product widget --signer carol=a --signer bob=a --address {team.address} --listen {team.address}"
+    )
+    line = team.run(OPERATOR, f"coordinator init acme {options} --json").json["invitations"]["carol"]
+    team.serve()
+    team.spawn("carol", f"join {line} {NEW_KEY} --yes")
+    eventually((home_of(team).directory / "enrolled").exists)
+
+    with FalseServer().running() as false:
+        refusal = team.run("carol", f"join {false.invite('carol')} --no-wait", exit_code=None)
+
+    assert saved_address(team) == team.address
+    assert refusal.code == "agent.running"
 
 
 def test_an_empty_coordinator_is_not_saved_even_with_a_valid_verification_code(team: ProcessOrg) -> None:
