@@ -15,8 +15,8 @@ from the state that is saved in the agent home directory. These are its cases:
    blocked, in which case the member needs a new directory. It continues as in case 3, and also replaces the
    signing key of an agent that the policy lists.
 
-An ``Agent`` never changes its server. ``open_agent`` returns one for the saved server, and ``open_agent_at``
-returns one for the invitation's. An air-gapped agent uses its transfer files in place of both.
+No step switches an ``Agent`` to another server. ``open_agent`` returns one for the saved server, and
+``open_agent_at`` returns one for the invitation's. An air-gapped agent uses transfer files in place of both.
 """
 
 import sys
@@ -76,7 +76,7 @@ from signer_agent.organization.rejoining import (
 )
 from signer_agent.organization.screens import TRANSFER_HINT, draw_code, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
-from signer_agent.organization.stolen_home import check_keys_usable
+from signer_agent.organization.stolen_home import check_keys_in_replica, check_keys_usable
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
 
@@ -159,9 +159,9 @@ def run(options: Options) -> int:
             agent = at_saved_server
             exit_code = _join_without_invitation(agent, screen, options)
         else:
-            if (
-                sent is not None
-            ):  # A blocked administrator must still be able to use the operator's invitation.
+            # Only an administrator's invitation has a code and replaces keys. The operator's invitation must
+            # also work for a blocked administrator.
+            if sent is not None:
                 check_keys_usable(at_saved_server, KeyOptions.of(options).source)
             agent = at_saved_server if is_air_gapped else stack.enter_context(open_agent_at(home, invitation))
             exit_code = _join_again(agent, screen, options, invitation, sent)
@@ -268,6 +268,7 @@ def _use_invitation(
     update_replica(agent)
     if sent is not None:
         check_any_code(sent.code, agent)
+        check_keys_in_replica(agent, choice.source)  # The saved server may have been unreachable.
     if options.code is not None:
         check_any_code(options.code, agent, [proposal.policy for proposal in _find_new_logs(agent)])
 

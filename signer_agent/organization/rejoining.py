@@ -54,7 +54,7 @@ def check_new_server(agent: Agent) -> None:
     if not agent.has_unsaved_server:
         return
 
-    # This comes before the download, because another process may extend the replica at any time.
+    # After the download, another process could have extended the replica beyond an honest server's answer.
     state = agent.refresh()
     with _explaining_refusal(agent), reading_whole_log(agent) as served:
         if served.state is None:

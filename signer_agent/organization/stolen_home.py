@@ -13,23 +13,32 @@ the new directory inherits the root of trust (see ``AgentHome.find_trusted_root`
 
 import os
 from collections.abc import Iterator
+from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.home.home import OLD_SUFFIX
+from signer_agent.home.home import BLOCKED_KEYS_SUFFIX
 from signer_agent.organization.enrollment import find_unused_path
 from signer_agent.organization.join_recovery import reading_whole_log
 from signer_agent.organization.rejoining import is_listed
 from signer_agent.replica.own_stops import StopKind, find_effect, list_own_stops
+
+_DISTRUSTED: Final = "One of your keys is blocked or revoked"
 
 
 def check_keys_usable(agent: Agent, key_source: str | None) -> None:
     """Fail if the agent needs a new directory. ``key_source`` is the ``--key`` to repeat in the advice."""
     if reason := _find_reason(agent):
         raise _start_over_error(agent, reason, key_source)
+
+
+def check_keys_in_replica(agent: Agent, key_source: str | None) -> None:
+    """Fail like ``check_keys_usable``, but rely only on the verified replica, and ask no server."""
+    if _has_distrusted_key(agent, agent.state):
+        raise _start_over_error(agent, _DISTRUSTED, key_source)
 
 
 def _find_reason(agent: Agent) -> str | None:
@@ -47,7 +56,7 @@ def _find_reason(agent: Agent) -> str | None:
             return "The coordinator no longer knows your agent key"
 
     if state is not None and _has_distrusted_key(agent, state):
-        return "One of your keys is blocked or revoked"
+        return _DISTRUSTED
     return None
 
 
@@ -67,7 +76,7 @@ def _has_distrusted_key(agent: Agent, state: LogState) -> bool:
 
 def _start_over_error(agent: Agent, reason: str, key_source: str | None) -> UserFacingError:
     directory = str(agent.home.directory)
-    old_directory = find_unused_path(directory + OLD_SUFFIX)
+    old_directory = find_unused_path(directory + BLOCKED_KEYS_SUFFIX)
 
     arguments = "join -"
     if key_source is not None:

@@ -249,6 +249,20 @@ def test_a_reset_works_after_the_coordinator_has_moved(team: ProcessOrg) -> None
     assert saved_address(team) == address
 
 
+def test_a_reset_notices_a_block_that_only_the_moved_coordinator_has(team: ProcessOrg) -> None:
+    team.create_organization()
+    for name in "alice", "bob":
+        team.run(name, "key block carol --yes")
+    team.stop()
+    serve_with_edit(team, team.address, free_address())
+    team.run("alice", f"join {invite_again(team, 'alice')}")
+    line = team.invite("reset carol --new-invitation")
+
+    refusal = team.run("carol", f"join {line} --no-passphrase", exit_code=2)
+
+    assert "you need a new agent home directory" in refusal.text
+
+
 def test_a_moved_coordinator_learns_from_a_refused_join_that_it_has_lost_entries(team: ProcessOrg) -> None:
     team.create_organization().stop()
     old_copy = shutil.copytree(data_of(team), team.computer(OPERATOR) / "old-copy")
