@@ -6,7 +6,7 @@ from the state that is saved in the agent home directory. These are its cases:
 
 1. The directory trusts no organization yet. The command creates and enrolls the keys, and pins the root of
    trust that the user confirms. There may be no log yet, so it saves the invitation's server at once,
-   and discards any unconfirmed log that came from another server.
+   and discards any unconfirmed log that came from another server. With transfer files, it saves no server.
 2. A member has no invitation. At the saved server, the command follows a recovery, if there is one.
 3. A member has an invitation. At the invitation's server, the command follows a recovery, enrolls the keys if
    the policy does not list the agent, and checks the log. It then saves that server, and has an administrator
@@ -144,6 +144,9 @@ def run(options: Options) -> int:
             chosen = prepare_home(
                 home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes
             )
+
+        if is_first_time and is_air_gapped:  # A log from a transfer file proves nothing about any server.
+            home.write_settings(replace(home.read_settings(), coordinator="", certificate=None))
 
         at_saved_server = stack.enter_context(
             open_agent(options, waits_seconds=0 if options.no_wait else inf)

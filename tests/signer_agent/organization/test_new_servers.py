@@ -140,6 +140,22 @@ def test_a_new_signer_cannot_confirm_the_real_log_at_a_false_server(team: Proces
     assert saved_address(team, "dave") == team.address
 
 
+def test_confirming_the_log_from_a_transfer_file_keeps_no_server(team: ProcessOrg) -> None:
+    line = team.create_organization().invite("add dave security")
+    team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3)
+    with FalseServer().running() as false:
+        team.run("dave", f"join {false.invite('dave')} --no-wait")
+
+    files = f"--from {team.carry_log('alice', 'dave')} --out out.transfer"
+    team.run("dave", f"join {files} {team.code_option()} --yes")
+
+    assert saved_address(team, "dave") == ""
+    assert "no coordinator address" in team.run("dave", "list").text
+    team.run("dave", "doctor", exit_code=3)
+    team.run("dave", f"join {line}")
+    assert saved_address(team, "dave") == team.address
+
+
 def test_a_false_first_invitation_does_not_block_the_genuine_one(team: ProcessOrg) -> None:
     line = team.create_organization().invite("add dave security")
     with FalseServer().running() as false:  # Its empty answer says that Dave needs no signing key.
