@@ -21,8 +21,6 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.work import list_interrupted_work
 from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
-_KEPT_BASELINES: Final = 2
-"""The older one becomes the baseline if the newer one is revoked, or if its version is requested again."""
 _MAX_BASELINE_CANDIDATES: Final = 10
 """Agents look no further back than this for a baseline."""
 
@@ -127,14 +125,12 @@ class ApprovedFiles:
 
 
 def _find_baselines(product: str, state: LogState, history: LogHistory, at: datetime) -> Iterator[bytes]:
-    """Yield the files of a product's newest valid releases, and of any newer ones that may become valid."""
-    versions = set()
+    """Yield the files of every release that a request's version can select as its baseline.
+
+    If a requester could select a deleted baseline, ``baseline-missing`` would replace the other warnings.
+    """
     for commit in reversed(history.find(index_keys.released(product), newest=_MAX_BASELINE_CANDIDATES)):
         ceremony = load_ceremony(history, commit.entry.ceremony or "")
         condition = validity_of(ceremony, state, history, at=at).condition
         if condition is not Validity.REVOKED:
             yield from hashes_of(ceremony.request)
-        if condition is Validity.GOOD:
-            versions.add(ceremony.request.version)
-        if len(versions) == _KEPT_BASELINES:
-            return

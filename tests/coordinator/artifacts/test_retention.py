@@ -31,6 +31,9 @@ def test_approved_files_expire_except_for_the_baselines() -> None:
     for number, version in enumerate(VERSIONS, 1):
         release(org, version)
         assert kept(files, org, 0) == VERSIONS[:number]
+    for number in range(5, 13):  # Versions 1 and 2 are then no longer among the last ten.
+        release(org, str(number))
+
     assert kept(ApprovedFiles(90 * DAY), org, 89) == "1234"
     assert kept(files, org, 91) == kept(ApprovedFiles(90 * DAY), org, 91) == "34"
 
