@@ -28,8 +28,8 @@ During the second stage, a finding is still an ``Observation``, whose details ar
 The baseline
 ------------
 
-The baseline is the most recent release that a full quorum approved and that is still valid, according to the
-agent's own replica of the log. The baseline's files are identified by digest, and its inventory is always
+The baseline is a release that a full quorum approved and that is still valid, according to the agent's own
+replica of the log (ADR 75). The baseline's files are identified by digest, and its inventory is always
 computed locally. An inventory from the coordinator or from a colleague could already list the attacker's
 install script, which would then not look new. If the baseline is unavailable, the release is compared with an
 empty inventory. An attacker who removes the baseline therefore causes a warning and keeps every install

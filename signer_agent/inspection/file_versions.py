@@ -4,10 +4,38 @@
 import re
 from typing import Final
 
-_VERSION: Final = re.compile(r"(?i)\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d+)?")
+_VERSION: Final = re.compile(r"\d+(?:\.\d+)+(?i:[-+.~_]?(?:rc|beta|alpha|dev|post|[ab])[-.]?\d+)?")
+_WHOLE_VERSION: Final = r"(?<![0-9A-Za-z.])v?{}(?![0-9A-Za-z])"
+"""The template of a pattern for a version that is not a part of a longer word."""
 
 
 def find_version(file_name: str) -> str:
     """Return the version in an artifact's file name, or an empty string if it seems to have none."""
     match = _VERSION.search(file_name)
     return match[0] if match else ""
+
+
+def is_spelling_of(found: str, version: str) -> bool:
+    """Return whether the version in a file's name, such as 2.3~rc1, is that of a release, such as 2.3-rc1."""
+    return _normalize(found) == _normalize(find_version(version))
+
+
+def without_version(file_name: str, version: str) -> str:
+    """Replace a release's version in a file's name with an asterisk, however the name spells it."""
+    spellings = [version.removeprefix("v")]
+    spellings += [found for found in _VERSION.findall(file_name) if is_spelling_of(found, version)]
+
+    # Only the longest spelling is replaced, which leaves the end of widget-3.11.0-python-3.11 alone.
+    for spelling in sorted(spellings, key=len, reverse=True):
+        unversioned = re.sub(_WHOLE_VERSION.format(re.escape(spelling)), "*", file_name)
+        if unversioned != file_name:
+            return unversioned
+    return file_name
+
+
+def _normalize(version: str) -> list[str]:
+    """Split a version into parts that are equal for all its spellings, such as 1.0.0-beta.1 and 1.0b1."""
+    abbreviated = version.lower().replace("alpha", "a").replace("beta", "b")
+    # A zero at the end of the numbers, or after a label such as "rc", may be omitted.
+    shortened = re.sub(r"([-.]0+|(?<=[a-z])0+)+(?!\.?\d)", "", abbreviated)
+    return [part.lstrip("0") for part in re.findall(r"\d+|[a-z]+", shortened)]

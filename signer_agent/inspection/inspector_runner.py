@@ -10,9 +10,7 @@ displayed, so neither a hostile file nor a compromised process can gain time by 
 
 import hashlib
 import json
-from contextlib import suppress
 from datetime import datetime
-from pathlib import Path
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
@@ -22,11 +20,10 @@ from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding, critical
 from quorumseal.statements.sbom_files import SBOM_CHECK, is_sbom
 from signer_agent.inspection.child_process import run_worker
+from signer_agent.inspection.time_limits import extra_seconds_for_files
 
 MAX_INSPECTION_SECONDS: Final = 120.0
 """The base time limit, to which ``extra_seconds_for`` adds."""
-_EXTRA_SECONDS_PER_FILE: Final = 1.0
-_BYTES_PER_EXTRA_SECOND: Final = 2 << 20
 INSPECTOR_FAILED: Final = "inspector-failed"
 INSPECTED_CHECKS: Final = frozenset({"tests", "vulnerabilities", "provenance", SBOM_CHECK})
 """The checks that the inspector decides. Signers confirm all other checks themselves.
@@ -60,7 +57,7 @@ class LocalFile(JsonObject):
 
 
 class Baseline(JsonObject):
-    """The release to compare with, which is the latest fully approved release that is still valid."""
+    """The release to compare with, which is fully approved and still valid."""
 
     version: str
     requested_at: datetime
@@ -132,13 +129,7 @@ class InspectionResult(JsonObject):
 def extra_seconds_for(inputs: InspectionInput) -> float:
     """Return the time that the files of a release and its baseline add to a worker's time limit."""
     earlier = inputs.baseline.artifacts if inputs.baseline else ()
-    paths = [Path(file.path) for file in (*inputs.artifacts, *earlier) if file.path]
-
-    size = 0
-    for path in paths:
-        with suppress(OSError):  # The worker reports a file that cannot be read.
-            size += path.stat().st_size
-    return len(paths) * _EXTRA_SECONDS_PER_FILE + size / _BYTES_PER_EXTRA_SECOND
+    return extra_seconds_for_files(file.path for file in (*inputs.artifacts, *earlier) if file.path)
 
 
 def inspect(inputs: InspectionInput, *, max_seconds: float = MAX_INSPECTION_SECONDS) -> InspectionResult:

@@ -19,6 +19,7 @@ from typing import Final
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.finding_types import Finding, unchecked, warning
 from quorumseal.system.files import on_os_error
+from signer_agent.inspection.time_limits import ELAPSED_SECONDS_PER_CPU_SECOND
 
 if sys.platform == "win32":
     from quorumseal.platforms.windows_sandbox import call_in_sandbox
@@ -27,7 +28,6 @@ else:
 
 MAX_ANSWER_BYTES: Final = 32 << 20
 _GRACE_SECONDS: Final = 30
-_ELAPSED_SECONDS_PER_CPU_SECOND: Final = 4
 
 
 def run_sandboxed(
@@ -50,7 +50,7 @@ def run_sandboxed(
     Raises:
         UserFacingError: If the process cannot be started or limited.
     """
-    own_deadline = time.monotonic() + _GRACE_SECONDS + _ELAPSED_SECONDS_PER_CPU_SECOND * cpu_seconds
+    own_deadline = time.monotonic() + _GRACE_SECONDS + ELAPSED_SECONDS_PER_CPU_SECOND * cpu_seconds
     until = min(until, own_deadline)
 
     problem = "Cannot start a restricted process to read the files"

@@ -19,6 +19,9 @@ from quorumseal.replay.vetoes import LoggedVeto
 from quorumseal.statements.notes import Veto
 from quorumseal.terminal.formatting import count_text
 
+_VERSION_RULE: Final = (
+    "A version has up to 64 characters (A-Z a-z 0-9 . _ + -), and starts with a letter or a digit"
+)
 _SHOWN_DIGITS: Final = 12
 _MAX_SHOWN_REQUESTS: Final = 10
 _REQUEST_PREFIXES: Final = {
@@ -80,7 +83,19 @@ def read_release(text: str) -> ReleaseId:
     try:
         return ReleaseId(check_name(product), check_version(version))
     except FormatError:
-        raise ArgumentTypeError("expected PRODUCT@VERSION, such as widget@1.0") from None
+        raise ArgumentTypeError(f"expected {_describe_form(text)}") from None
+
+
+def _describe_form(refused: str) -> str:
+    """Say how to write a release, including the allowed characters if the refused text has a bad version."""
+    form = "PRODUCT@VERSION, such as widget@1.0"
+    _, _, version = refused.partition("@")
+    if version:
+        try:
+            check_version(version)
+        except FormatError:
+            return f"{form}. {_VERSION_RULE}"
+    return form
 
 
 def parse_release(text: str) -> ReleaseId:
@@ -88,7 +103,7 @@ def parse_release(text: str) -> ReleaseId:
     try:
         return read_release(text)
     except ArgumentTypeError:
-        next_step = "Give the release as the first argument, in the form PRODUCT@VERSION, such as widget@1.0."
+        next_step = f"Give the release as the first argument, in the form {_describe_form(text)}."
         raise UserFacingError("usage.arguments", "No valid release was specified", next_step) from None
 
 

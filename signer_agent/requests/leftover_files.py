@@ -5,7 +5,6 @@ A version in a file's name proves nothing, because a release can bundle other so
 counts as left over only if the release has a file with the same name, except for the release's own version.
 """
 
-import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -13,7 +12,7 @@ from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.errors import UserFacingError
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.inspection.file_versions import find_version
+from signer_agent.inspection.file_versions import find_version, is_spelling_of
 from signer_agent.releases.release_argument import ReleaseId
 
 OTHER_VERSION: Final = "other-version"
@@ -37,7 +36,6 @@ def check_no_leftovers(release: ReleaseId, files: Sequence[HashedFile]) -> None:
 
 def find_leftovers(version: str, names: Iterable[str]) -> set[str]:
     """Return the names that differ only in their version from a name that has the release's version."""
-    own_version = _normalize(find_version(version))
     own_shapes = set()
     other_shapes = {}
     for name in names:
@@ -48,17 +46,9 @@ def find_leftovers(version: str, names: Iterable[str]) -> set[str]:
 
         before, _, after = file_name.partition(found)
         shape = (directory, before, after)
-        if _normalize(found) == own_version:
+        if is_spelling_of(found, version):
             own_shapes.add(shape)
         else:
             other_shapes[name] = shape
 
     return {name for name, shape in other_shapes.items() if shape in own_shapes}
-
-
-def _normalize(version: str) -> list[str]:
-    """Split a version into parts that are equal for all its spellings, such as 1.0.0-beta.1 and 1.0b1."""
-    abbreviated = version.lower().replace("alpha", "a").replace("beta", "b")
-    # A zero at the end of the numbers, or after a label such as "rc", may be omitted.
-    shortened = re.sub(r"([-.]0+|(?<=[a-z])0+)+(?!\.?\d)", "", abbreviated)
-    return [part.lstrip("0") for part in re.findall(r"\d+|[a-z]+", shortened)]

@@ -18,6 +18,7 @@ from signer_agent.inspection.observations import Observation, observe, observe_n
 from signer_agent.inspection.url_logins import mask_address
 
 NEW_ADDRESS: Final = "new-address"
+RPM_NOT_INSPECTED: Final = "rpm-not-inspected"
 _VERSION_SUFFIX: Final = re.compile(r"(?:^|[-_./])v?\d.*", re.DOTALL)
 
 
@@ -55,6 +56,9 @@ def _check_structure(old: Inventory, new: Inventory) -> Iterator[Observation]:
     if old.incomplete:
         text = f"Cannot fully inspect the previous release: {old.incomplete}"
         yield observe(Severity.CRITICAL, "baseline-unreadable", text)
+    if new.format is ArchiveFormat.FILE and any(name.endswith(".rpm") for name in new.files):
+        text = "The contents and install scripts of RPM packages were not inspected"
+        yield observe(Severity.WARNING, RPM_NOT_INSPECTED, text)
 
     if new.outside:
         text = "Paths that lead outside the directory where the archive is unpacked"

@@ -22,16 +22,12 @@ from signer_agent.inspection.formats.file_collector import FileSelection
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 from signer_agent.inspection.observations import Observation, observe, read_observations, write_observations
 from signer_agent.inspection.sandbox import run_sandboxed
+from signer_agent.inspection.time_limits import cpu_seconds_to_read
 
 MAX_MEMORY_BYTES: Final = 256 << 20
-MAX_READING_SECONDS: Final = 5.0
-"""The base allowance of CPU time for one artifact. The process gets 2 more seconds to write its result."""
-_MIN_BYTES_PER_SECOND: Final = 10 << 20
-"""Large artifacts get extra time in proportion to their size.
-
-A decompression bomb is a small file, so it gets almost no extra time.
-"""
-_MAX_COMPARING_SECONDS: Final = 4
+_WRITING_SECONDS: Final = 2
+_BASE_COMPARING_SECONDS: Final = 4
+_MIN_COMPARED_FILES_PER_SECOND: Final = 2_000
 _LENGTH_BYTES: Final = 4
 UNFINISHED: Final = observe(
     Severity.CRITICAL, "not-compared", "The changes are unknown: the comparison ran out of time or memory"
@@ -87,11 +83,11 @@ def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float
     load_decoders()
     with open_regular_file(path) as artifact:
         descriptor = artifact.fileno()
-        seconds = MAX_READING_SECONDS + os.fstat(descriptor).st_size / _MIN_BYTES_PER_SECOND
+        seconds = cpu_seconds_to_read(os.fstat(descriptor).st_size)
         return run_sandboxed(
             partial(read, descriptor, seconds),
             memory_bytes=MAX_MEMORY_BYTES,
-            cpu_seconds=ceil(seconds) + 2,
+            cpu_seconds=ceil(seconds) + _WRITING_SECONDS,
             until=until,
             reads=descriptor,
         )
@@ -101,10 +97,11 @@ def compare_inventories(
     old: Inventory | None, new: Inventory, versions: Versions, *, until: float
 ) -> list[Observation]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
+    file_count = len(new.files) + (len(old.files) if old else 0)
+    seconds = _BASE_COMPARING_SECONDS + file_count // _MIN_COMPARED_FILES_PER_SECOND
+
     compare = partial(_compare, old, new, versions)
-    answer = run_sandboxed(
-        compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
-    )
+    answer = run_sandboxed(compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=seconds, until=until)
     try:
         return read_observations(answer)
     except ValueError:

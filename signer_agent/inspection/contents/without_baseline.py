@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from quorumseal.frozen import replace
 from quorumseal.record.finding_types import CANNOT_SHOW
 from quorumseal.record.severity import Severity
-from signer_agent.inspection.contents.changes import NEW_ADDRESS
+from signer_agent.inspection.contents.changes import NEW_ADDRESS, RPM_NOT_INSPECTED
 from signer_agent.inspection.installers.controlling_files import CONTROLLING_FILE
 from signer_agent.inspection.observations import Observation
 
@@ -68,7 +68,7 @@ def reassess_uncompared(observations: Sequence[Observation]) -> Iterator[Observa
     the contents were new.
     """
     for observation in map(_without_comparison, observations):
-        if observation.severity is Severity.WARNING:
+        if observation.severity is Severity.WARNING and observation.code != RPM_NOT_INSPECTED:
             yield replace(observation, severity=Severity.UNKNOWN)
         else:
             yield observation

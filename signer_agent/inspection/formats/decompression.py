@@ -24,7 +24,7 @@ MAX_TEXTS_BYTES: Final = 4 << 20
 
 ``MAX_TEXT_BYTES`` is the limit for one file.
 """
-MAX_UNPACKED_BYTES: Final = 256 << 20
+MAX_UNPACKED_BYTES: Final = 1 << 30
 """The base limit for all decompressed data. ``MAX_UNPACKED_TIMES`` times the artifact's size is added."""
 MAX_UNPACKED_TIMES: Final = 30
 _MAX_XZ_MEMORY: Final = 96 << 20  # The highest common setting, xz -9, needs 65 MiB.

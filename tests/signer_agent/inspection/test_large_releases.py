@@ -116,7 +116,7 @@ def test_the_time_limit_grows_with_the_files_that_are_present(
 
     inspect(sample(file, replace(file, path=None), baseline=baseline))
 
-    assert worker.call_args.kwargs["max_seconds"] == 120 + 2 * (1 + 4)
+    assert worker.call_args.kwargs["max_seconds"] == 120 + 2 * (1 + 8 * 12)
 
 
 def test_faking_progress_does_not_extend_the_deadline(
@@ -143,7 +143,7 @@ def test_a_reader_that_sleeps_does_not_use_up_the_time_of_the_next_file(
 
     monkeypatch.setattr(sandboxed_reader, "read_artifact", compromised)
     monkeypatch.setattr(sandbox, "_GRACE_SECONDS", 3)
-    monkeypatch.setattr(sandbox, "_ELAPSED_SECONDS_PER_CPU_SECOND", 0)
+    monkeypatch.setattr(sandbox, "ELAPSED_SECONDS_PER_CPU_SECOND", 0)
     sleeper = local(tmp_path, "sleeper.tgz", package("1.1"))
     scripted = local(tmp_path, "widget.tgz", package("1.1", postinstall="node setup.js"))
     progress = tmp_path / "progress"
