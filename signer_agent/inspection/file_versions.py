@@ -5,8 +5,8 @@ import re
 from typing import Final
 
 _VERSION: Final = re.compile(r"\d+(?:\.\d+)+(?i:[-+.~_]?(?:rc|beta|alpha|dev|post|[ab])[-.]?\d+)?")
-_WHOLE_VERSION: Final = r"(?<![0-9A-Za-z.])v?{}(?![0-9A-Za-z])"
-"""The template of a pattern for a version that is not a part of a longer word."""
+_LABEL_BOUNDARY: Final = re.compile(r"(?<=\d)[-+.~_]?(?=[A-Za-z])")
+"""Matches the place between a number and a label such as "rc", where each format has its own separator."""
 
 
 def find_version(file_name: str) -> str:
@@ -27,7 +27,8 @@ def without_version(file_name: str, version: str) -> str:
 
     # Only the longest spelling is replaced, which leaves the end of widget-3.11.0-python-3.11 alone.
     for spelling in sorted(spellings, key=len, reverse=True):
-        unversioned = re.sub(_WHOLE_VERSION.format(re.escape(spelling)), "*", file_name)
+        pattern = "[-+.~_]?".join(map(re.escape, _LABEL_BOUNDARY.split(spelling)))
+        unversioned = re.sub(rf"(?<![0-9A-Za-z.])v?{pattern}(?![0-9A-Za-z])", "*", file_name)
         if unversioned != file_name:
             return unversioned
     return file_name

@@ -56,6 +56,13 @@ def count_files(old: Inventory | None, new: Inventory | None) -> FileCounts:
     )
 
 
+def count_removed_files(old: Inventory | None) -> FileCounts:
+    """Count the files of an artifact that the release no longer has."""
+    if old is None or old.incomplete:
+        return FileCounts(is_read=False)
+    return count_files(old, NO_FILES)
+
+
 def describe_counts(artifacts: Collection[FileCounts]) -> str:
     """Return the totals of one or more artifacts as a finding's message."""
     if not all(counts.is_read for counts in artifacts):

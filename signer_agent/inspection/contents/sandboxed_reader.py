@@ -48,7 +48,9 @@ def read_inventory(path: str, name: str, *, until: float, sha256: str | None = N
         return read_inventory_bytes(answer)
     except ValueError:
         return Inventory(
-            format=ArchiveFormat.FILE, incomplete="reading the file took too much time or memory"
+            format=ArchiveFormat.FILE,
+            incomplete="reading the file took too much time or memory",
+            lacks_files=True,
         )
 
 

@@ -198,6 +198,8 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
             begins_with_dot.add(collector.has_dot_prefix)
             _check_unambiguous(len(begins_with_dot) == 1)
             _check_unambiguous(not _ROOT_IN_DIRECTORY.match(entry.name))
+            if entry.kind == _HARD_LINK:  # The first component is stripped from a link's target too.
+                _check_unambiguous(entry.link.startswith(b"./") == collector.has_dot_prefix)
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
                 short_names.append(entry.short_name)

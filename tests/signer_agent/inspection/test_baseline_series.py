@@ -34,6 +34,8 @@ def build(people: CliOrg, marked_version: str) -> tuple[str, tuple[Subject]]:
         ("7c1d2e0* 3fa9b11", "8be04d2*", "3fa9b11", "install-script"),
         ("2.0.0* 2.0.1 1.0.1", "2.0.0.1*", "2.0.1", "install-script"),
         ("2.0.0* 2.1.0 1.0.1", "2.0.1*", "2.0.0", "lower-version"),
+        ("1.0.0* 2.0.0 1.5.0!", "1.5.1*", "1.0.0", "lower-version"),
+        ("2.0* 3 1.0.1", "3.1*", "1.0.1", "install-script"),
         # This risk is documented: the higher series never got the fix, and was not revoked.
         ("2.0.0* 3.0.0-rc1* 2.0.1", "3.0.0*", "3.0.0-rc1", ""),
     ],

@@ -67,7 +67,7 @@ def test_the_headline_counts_the_files_of_added_and_removed_artifacts(tmp_path: 
 
 
 def test_an_archive_that_was_read_in_part_gets_no_count_and_no_removed_files(tmp_path: Path) -> None:
-    whole = tar(entry("w/a", "a"), entry("w/b", "b" * 2000))
+    whole = tar(entry("package/a", "a"), entry("package/b", "b" * 2000))
     truncated = whole[:2048]
 
     found = review(tmp_path, {"w.jar": JAR, "w.tar": whole}, {"w.jar": JAR, "w.tar": truncated})
@@ -92,6 +92,11 @@ def test_a_link_of_a_file_to_itself_is_no_duplicate_and_hides_none() -> None:
     assert read(tgz(first, link)).files["a"].mode == "0644, hard link"
     assert read(tgz(first, link, second)).duplicates == ("a",)
     assert read(tgz(first, second, link)).duplicates == ("a",)
+
+
+@pytest.mark.parametrize("target", ["./w/a", "/w/a"])
+def test_a_link_that_stripping_a_directory_would_point_at_another_file_is_refused(target: str) -> None:
+    assert read(tgz(entry("w/w/a", "evil"), entry("w/a", "good"), hard_link("w/a", target))).incomplete
 
 
 def test_an_rpm_gets_an_ordinary_warning_with_and_without_a_baseline(tmp_path: Path) -> None:
@@ -129,6 +134,8 @@ def test_a_static_library_is_not_called_a_debian_package() -> None:
         ("w_2.3~rc1-1_all.deb", "2.3-rc1", "w_*-1_all.deb"),
         ("w-2.3.0rc1-py3-none-any.whl", "2.3.0-rc.1", "w-*-py3-none-any.whl"),
         ("w-v2.3-rc1.zip", "2.3rc1", "w-*.zip"),
+        ("w_1.1~beta_all.deb", "1.1-beta", "w_*_all.deb"),
+        ("1.1-pre1/w_1.1~pre1_all.deb", "1.1-pre1", "*/w_*_all.deb"),
         ("w-2.3.0.tgz", "2.3", "w-*.tgz"),
         ("w-3.11.0-python-3.11.zip", "3.11.0", "w-*-python-3.11.zip"),
         ("w-7c1d2e0.zip", "7c1d2e0", "w-*.zip"),
@@ -155,3 +162,19 @@ def test_two_files_that_could_pair_with_the_same_file_both_count_as_new(tmp_path
 def test_a_refused_version_names_the_allowed_characters() -> None:
     with pytest.raises(ArgumentTypeError, match=r"A-Z a-z 0-9 \. _ \+ -"):
         read_release("widget@2.3~rc1")
+
+
+@pytest.mark.parametrize("new", [{}, {"w-1.1.pom": POM}], ids=["removed", "renamed"])
+def test_a_removed_or_renamed_pom_warns(tmp_path: Path, new: dict[str, bytes]) -> None:
+    found = review(tmp_path, {"w.jar": JAR, "w-1.0-example.pom": POM}, {"w.jar": JAR, **new})
+    assert "w-1.0-example.pom (removed)" in found["controlling-file"].details
+
+
+def test_files_that_are_named_after_their_series_stay_paired(tmp_path: Path) -> None:
+    files = {"a-1.0.jar": JAR, "b-1.0.jar": JAR}
+    assert "new-artifact" not in review(tmp_path, files, files, "1.0.0")
+
+
+def test_an_archive_that_is_rejected_only_for_its_name_still_lists_removed_files(tmp_path: Path) -> None:
+    diff = change_of(tmp_path, JAR, zipped({"a.txt": "a"}), ".pyz")
+    assert [file.name for file in diff.files] == ["b.txt"]
