@@ -20,6 +20,12 @@ def is_spelling_of(found: str, version: str) -> bool:
     return _normalize(found) == _normalize(find_version(version))
 
 
+def without_exact_version(file_name: str, version: str) -> str:
+    """Replace a release's version in a file's name with an asterisk, if the name spells it the same way."""
+    pattern = re.escape(version.removeprefix("v"))
+    return re.sub(rf"(?<![0-9A-Za-z.])(v?){pattern}(?![0-9A-Za-z])", r"\1*", file_name)
+
+
 def without_version(file_name: str, version: str) -> str:
     """Replace a release's version in a file's name with an asterisk, however the name spells it."""
     spellings = [version.removeprefix("v")]

@@ -208,7 +208,7 @@ def _symbolic_link(name: str, target: str) -> bytes:
     ("before", "after", "is_reported"),
     [
         pytest.param(entry("p/d/b"), hard_link("p/d/b", "p/d/a"), True, id="new hard link"),
-        pytest.param(hard_link("p/d/b", "p/d/a"), hard_link("p/d/b", "./p/d/a"), True, id="respelled"),
+        pytest.param(hard_link("p/d/b", "p/d/a"), hard_link("p/d/b", "p/d/a/"), True, id="respelled"),
         pytest.param(entry("p/d/b"), _symbolic_link("p/d/b", "a"), True, id="new symbolic link"),
         pytest.param(_symbolic_link("p/d/b", "a"), _symbolic_link("p/d/b", "a"), False, id="unchanged"),
     ],

@@ -155,8 +155,8 @@ def test_packages_are_paired_with_those_of_a_release_candidate(tmp_path: Path) -
 
 
 def test_two_files_that_could_pair_with_the_same_file_both_count_as_new(tmp_path: Path) -> None:
-    found = review(tmp_path, {"w-1.0.pom": POM}, {"w-1.1.pom": POM + DEPENDENCY, "w-1.1.0.pom": POM})
-    assert found["new-artifact"].details == ("w-1.1.pom", "w-1.1.0.pom")
+    found = review(tmp_path, {"w-1.0.txt": b"old"}, {"w-v1.1.txt": b"new", "w-1.1.0.txt": b"old"})
+    assert found["new-artifact"].details == ("w-v1.1.txt", "w-1.1.0.txt")
 
 
 def test_a_refused_version_names_the_allowed_characters() -> None:
@@ -178,3 +178,15 @@ def test_files_that_are_named_after_their_series_stay_paired(tmp_path: Path) -> 
 def test_an_archive_that_is_rejected_only_for_its_name_still_lists_removed_files(tmp_path: Path) -> None:
     diff = change_of(tmp_path, JAR, zipped({"a.txt": "a"}), ".pyz")
     assert [file.name for file in diff.files] == ["b.txt"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new"), [("w-1.0.pom", "w-1.0.pom"), ("w-1.1.pom", "w-1.1.pom"), ("w-v1.0.pom", "w-1.1.pom")]
+)
+def test_a_pom_that_maven_starts_or_stops_using_warns(tmp_path: Path, old: str, new: str) -> None:
+    assert "controlling-file" in review(tmp_path, {old: POM}, {new: POM})
+
+
+def test_a_decoy_in_the_baseline_is_not_compared_with_itself(tmp_path: Path) -> None:
+    files = {"w-1.0.pom": POM, "w-1.1.pom": POM + DEPENDENCY, "w-1.1.0.pom": POM}
+    assert "+ <artifactId>spy</artifactId>" in review(tmp_path, files, files)["controlling-file"].details
