@@ -7,21 +7,23 @@ a critical finding, or if a registry no longer has one of the versions.
 With --popular, 30 pairs of well-known packages are compared instead. With --attacks, five imitations of known
 attacks are reviewed as a first release, as an update, and without the previous release. Each must have a
 warning in the last two cases.
+
+With --histories, three real release histories with prereleases and backports are replayed through a
+coordinator. A critical finding fails the run unless release_histories.py lists it as verified to be true.
 """
 
 import json
-import re
 import subprocess
 import sys
 from argparse import ArgumentParser
-from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
 
 from benchmarks.attacks import ATTACKS, plant_edit, read_package, write_package
 from benchmarks.pairs import PAIRS, POPULAR_PAIRS, Pair, fetch_package
-from tests.harness.process_org import THREE, ProcessOrg, open_process_org
+from benchmarks.release_histories import replay_histories
+from benchmarks.reviews import create_organization, fetch_or_exit, sign_despite_warnings, warnings_in
+from tests.harness.process_org import ProcessOrg, open_process_org
 
 
 def main() -> int:
@@ -33,11 +35,13 @@ def main() -> int:
     modes = parser.add_mutually_exclusive_group()
     modes.add_argument("--popular", action="store_true", help="count the warnings for 30 other pairs")
     modes.add_argument("--attacks", action="store_true", help="review imitations of known attacks")
+    modes.add_argument("--histories", action="store_true", help="review three real release histories")
     options = parser.parse_args()
-    if options.attacks:
+    if options.attacks or options.histories:
+        replay = _replay_attacks if options.attacks else replay_histories
         with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:
             downloads = (options.downloads or Path(directory, "downloads")).resolve()
-            return int(not _replay_attacks(team, downloads, options.only))
+            return int(not replay(team, downloads, options.only))
     pairs = [
         pair for pair in (POPULAR_PAIRS if options.popular else PAIRS) if options.only in (None, pair.name)
     ]
@@ -77,11 +81,12 @@ def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
 def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool:
     """Return whether each attack warns as an update, and keeps its critical findings without a baseline."""
     attacks = [attack for attack in ATTACKS if only in (None, attack.name)]
-    _create_organization(team, [attack.name for attack in attacks])
+    create_organization(team, [attack.name for attack in attacks])
     results = []
     for attack in attacks:
         old, new = (
-            _fetch(attack.kind, attack.name, version, downloads) for version in (attack.old, attack.new)
+            fetch_or_exit(attack.kind, attack.name, version, downloads)
+            for version in (attack.old, attack.new)
         )
         files = read_package(new)
         planted = team.computer("alice") / attack.name / new.name
@@ -90,13 +95,13 @@ def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool
         write_package(planted, files)
         release = f"{attack.name}@{attack.new}"
         previous = f"{attack.name}@{attack.old}"
-        _sign(team, "alice", f"request {release} '{planted}'")
+        sign_despite_warnings(team, "alice", f"request {release} '{planted}'")
         first = _review(team, "dave", release)
         team.run("bob", f"reject {release} --reason Measured. --yes")
-        _sign(team, "alice", f"request {previous} '{old}' --no-upload")
+        sign_despite_warnings(team, "alice", f"request {previous} '{old}' --no-upload")
         for approver in ("bob", "carol"):
-            _sign(team, approver, f"approve {previous} '{old}'")
-        _sign(team, "alice", f"request {release} '{planted}'")
+            sign_despite_warnings(team, approver, f"approve {previous} '{old}'")
+        sign_despite_warnings(team, "alice", f"request {release} '{planted}'")
         update = _review(team, "bob", release)
         missing = _review(team, "dave", release)
         print(f"{attack.name}, {attack.harm}")
@@ -108,34 +113,12 @@ def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool
     return bool(results) and all(results)
 
 
-def _create_organization(team: ProcessOrg, products: Sequence[str]) -> None:
-    options = " ".join(f"--product {product}" for product in products)
-    team.create_organization({**THREE, "dave": "release"}, options=options)
-
-
-def _fetch(kind: str, name: str, version: str, downloads: Path) -> Path:
-    package = fetch_package(kind, name, version, downloads / f"{kind}-{name}" / version)
-    return package or sys.exit(f"{name} {version} could not be fetched")
-
-
-def _sign(team: ProcessOrg, name: str, line: str) -> None:
-    """Run a signing command with --yes. If warnings stop it, run it again and accept them."""
-    answer = team.run(name, f"{line} --yes", exit_code=None)
-    if answer.exit:
-        codes = re.search(r"--accept-warnings \S+", answer.err) or sys.exit(answer.err)
-        team.run(name, f"{line} --yes {codes[0]} --reason Measured.")
-
-
 def _review(team: ProcessOrg, name: str, release: str) -> set[str]:
     """Return the severity and code of each warning, except for those that repeat other people's decisions."""
-    warnings = _warnings_in(team.run(name, f"review {release} --json").json["findings"])
+    warnings = warnings_in(team.run(name, f"review {release} --json").json["findings"])
     repeated = ("colleague-warned", "rejected-before", "vetoed-version")
     own = (warning for warning in warnings if warning["code"] not in repeated)
     return {f"{warning['severity']} {warning['code']}" for warning in own}
-
-
-def _warnings_in(findings: Sequence[Any]) -> list[Any]:
-    return [finding for finding in findings if finding["severity"] in ("critical", "warning")]
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ from quorumseal.frozen import Frozen
 
 _TIMEOUT_SECONDS = 300
 _PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
+_MAVEN_COPY = ("mvn", "-q", "-B", "-Djansi.noreset=true", "dependency:copy")
 _PAIRS = """
 npm debug 4.4.0 4.4.1
 wheel requests 2.32.3 2.32.4
@@ -103,15 +104,8 @@ def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path |
         "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
         "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
         "sdist": [*_PIP, "download", "--no-deps", "--no-binary", name, f"{name}=={version}"],
-        "jar": [
-            "mvn",
-            "-q",
-            "-B",
-            "-Djansi.noreset=true",
-            "dependency:copy",
-            f"-Dartifact={name}:{version}",
-            f"-DoutputDirectory={directory}",
-        ],
+        "jar": [*_MAVEN_COPY, f"-Dartifact={name}:{version}", f"-DoutputDirectory={directory}"],
+        "pom": [*_MAVEN_COPY, f"-Dartifact={name}:{version}:pom", f"-DoutputDirectory={directory}"],
         "deb": ["apt-get", "download", "-qq", f"{name}={version}"],
     }[kind]
     if not any(directory.iterdir()):

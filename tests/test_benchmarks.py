@@ -80,6 +80,16 @@ def test_throughput_is_compared_without_and_with_polling_agents() -> None:
     assert ratio == pytest.approx(with_agents / without_agents, abs=0.01)
 
 
+@pytest.mark.deep("benchmarks")
+def test_a_real_backport_is_compared_with_its_own_series() -> None:
+    if shutil.which("npm") is None:
+        pytest.skip("the measurement false_alarms, for lack of npm")
+    output = output_of("benchmarks.false_alarms --histories --only express")
+
+    assert re.search(r"express +4\.19\.2 +baseline 4\.19\.1 +\d\d changed lines", output)
+    assert "10 of 10 reviews have no unverified critical finding" in output
+
+
 def test_the_failover_script_detects_a_lost_statement_and_a_split_view() -> None:
     offices = [InMemoryOrg(), InMemoryOrg()]
     asked = [
