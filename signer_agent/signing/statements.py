@@ -6,10 +6,11 @@ comment.
 """
 
 import os
+import unicodedata
 from argparse import ArgumentTypeError
 from collections.abc import Collection, Sequence
 from datetime import UTC, datetime
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from quorumseal.errors import require
 from quorumseal.frozen import replace
@@ -28,6 +29,8 @@ from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent
 
 _Statement = TypeVar("_Statement", bound=Statement)
+
+_CHARACTER_NAMES: Final = {"\r": "part of a Windows line ending", "\ufe0f": "part of an emoji"}
 
 
 def now() -> datetime:
@@ -105,8 +108,14 @@ def read_text(typed: str) -> str:
         raise ArgumentTypeError("enter your own text, which must not be empty or the placeholder TEXT")
     if len(text) > MAX_TEXT_CHARS:
         raise ArgumentTypeError(f"the text must be at most {MAX_TEXT_CHARS:,} characters long")
-    if any(is_invisible(char) and char not in "\n\t" for char in text):
-        raise ArgumentTypeError("the text must not contain invisible characters")
+
+    for position, char in enumerate(text, 1):
+        if is_invisible(char) and char not in "\n\t":
+            name = _CHARACTER_NAMES.get(char) or unicodedata.name(char, "no name").lower()
+            raise ArgumentTypeError(
+                "the text must not contain invisible characters, "
+                f"but character {position} is U+{ord(char):04X} ({name})"
+            )
     return text
 
 

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A request can name a ticket, and an approver who accepts a critical finding is asked why."""
 
+from argparse import ArgumentTypeError
+
 import pytest
 
 from quorumseal.statements.notes import RequestNotes, find_ticket
+from signer_agent.signing.statements import read_text
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, HOUR, subject
 from tests.signer_agent.releases.harness import revoke_dan
@@ -85,3 +88,17 @@ def test_a_review_suggests_a_rejection_only_if_there_are_warnings(people: CliOrg
     assert "quorumseal reject" not in people.run("alice", "review widget@1.0").text
     people.org.release("2.0")
     assert "quorumseal reject widget@1.0 --reason TEXT" in people.run("alice", "review widget@1.0").text
+
+
+@pytest.mark.parametrize(
+    ("text", "named"),
+    [
+        ("\u26a0\ufe0f Urgent", "character 2 is U+FE0F (part of an emoji)"),
+        ("a\u00a0b", "character 2 is U+00A0 (no-break space)"),
+        ("ab\r\nc", "character 3 is U+000D (part of a Windows line ending)"),
+    ],
+)
+def test_a_refused_reason_names_its_invisible_character(text: str, named: str) -> None:
+    with pytest.raises(ArgumentTypeError) as refused:
+        read_text(text)
+    assert named in str(refused.value)
