@@ -42,7 +42,9 @@ from quorumseal.cli.doctor_results import (
 )
 from quorumseal.errors import UserFacingError
 from quorumseal.keys.key_loader import SSH_AGENT
+from quorumseal.messages.formatting import awaited_text
 from quorumseal.messages.status_size import REVOCATIONS_REFUSED, find_size_warning
+from quorumseal.policy.proposal_review import missing_signatures
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import host_of
 from quorumseal.rpc.transport import PendingPolicyChanges
@@ -268,7 +270,7 @@ def _examine_log_proposal(
     settings: CoordinatorSettings, proposal: Proposal, state: LogState
 ) -> Iterator[DiagnosticResult]:
     """Report what a proposal for a new log, or for a new log key, still needs."""
-    awaited = names_text(awaited_signers(proposal, state), "or")
+    awaited = awaited_text(missing_signatures(proposal, state)) or "nobody"
     if proposal.policy.log.origin != state.policy.log.origin:
         message = f"The proposal for a new log is waiting for {awaited} to sign"
         yield warning(message, 'Ask each administrator to paste their invitation into "quorumseal join -".')

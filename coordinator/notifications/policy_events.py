@@ -9,9 +9,10 @@ from coordinator.notifications.policy_summary import name_signers, summarize_cha
 from quorumseal.channels.notification import Notification, everybody
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
-from quorumseal.messages.formatting import unconfirmed_texts
+from quorumseal.messages.formatting import awaited_text, unconfirmed_texts
 from quorumseal.messages.pending_blocks import list_pending_blocks, suggest_for_key_duty
 from quorumseal.messages.status_size import find_size_warning
+from quorumseal.policy.proposal_review import missing_signatures
 from quorumseal.policy.threshold_keys import find_keys_to_accept
 from quorumseal.record.duties import find_key_duty
 from quorumseal.replay import index_keys
@@ -235,7 +236,7 @@ def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) ->
         subject=f"Review a proposed policy for {state.root.organization}",
         paragraphs=(
             " ".join([intro, *changes]),
-            f"It is waiting for {names_text(awaited, 'or')} to review and sign it.",
+            f"It is waiting for {awaited_text(missing_signatures(proposal, state))} to review and sign it.",
         ),
         command="quorumseal policy sign",
     )

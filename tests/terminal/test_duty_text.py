@@ -6,11 +6,11 @@ from quorumseal.terminal.summary_line import Viewer
 from tests.harness.findings import org_with_findings
 
 
-def test_an_emergency_says_how_many_people_to_call() -> None:
+def test_an_emergency_names_the_people_to_call_by_role() -> None:
     org = org_with_findings()
     request = org.submit_request(action="break-glass")
     ((label, _),) = next_commands(org.record(), Viewer())
-    assert label == "Call at least 2 of alice, bob, carol, and dan and ask them to run:"
+    assert label == "Call alice or bob (engineering), and carol or dan (security) and ask them to run:"
 
     org.approve(request, "carol")
     ((label, _),) = next_commands(org.record(), Viewer())
