@@ -2,7 +2,7 @@
 """How long reading an artifact may take, which depends only on its size.
 
 If an honest archive came near its limit, approvers would disagree because of their processors. The limit is
-therefore about ten times what a server needs for source code that is compressed with xz. Most archive bombs
+therefore about seven times what a server needs for source code that is compressed with xz. Most archive bombs
 end much sooner, at the limits on sizes and counts in ``formats.decompression``.
 """
 

@@ -185,8 +185,8 @@ def ship_a_hotfix_on_saturday(quarter: Quarter) -> None:
     location = f"pypi:widget {quarter.acme.index.url}/simple"
     assert f"To widget-pypi ({location}). An upload cannot be undone." in declared.text
     approved = quarter.run("bob", suggested(declared, "approve"), "yes")
-    assert re.search("will be published on .* unless someone vetoes it", approved.text)
-    quarter.wait_for_publisher("widget 1.2.1 will be published")
+    assert re.search("is due to be published on .* unless someone vetoes it", approved.text)
+    quarter.wait_for_publisher("widget 1.2.1 is due to be published")
     assert quarter.pip_install() == "1.2"
 
     skip_time(quarter.team, timedelta(minutes=10))

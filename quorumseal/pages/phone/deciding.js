@@ -121,7 +121,7 @@ function drawDecisions({decisions}) {
 function drawTargets({targets}) {
   const draw = ({name, location, manual}) => element('li', '', icon('fact'), element('p', '', location ? `${name} (${visible(location)})` : name),
     element('small', '', manual ? 'after “quorumseal publish”' : ''))
-  return section(['Once approved, this release will be published to'], targets.map(draw))
+  return section(['Once approved, this release is due to be published to'], targets.map(draw))
 }
 
 /** An approval also covers each image's destination, so the destinations are always visible. */

@@ -17,6 +17,7 @@ Manifest: TypeAlias = Mapping[str, object]
 
 PUBLICATION: Final = "npm-package"
 """The code of the finding whose details are the result of ``describe_publication``."""
+PRIVATE: Final = "private: true"
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
 _IGNORED_KEYS: Final = frozenset(
     {
@@ -180,6 +181,8 @@ def describe_publication(manifest: Manifest) -> tuple[str, ...]:
     settings = [setting for setting in _list_publish_settings(manifest) if refused.match(setting)]
     if "tag" in manifest:
         settings.append(_describe("tag", manifest["tag"]))
+    if manifest.get("private"):
+        settings.append(PRIVATE)
 
     name = str(manifest.get("name", ""))
     version = str(manifest.get("version", ""))

@@ -89,8 +89,8 @@ def test_everyone_hears_that_the_regular_approvals_overtook_the_emergency() -> N
 @pytest.mark.parametrize(
     ("witnesses", "changes", "prediction"),
     [
-        ("alice pub", {}, "it will be published to widget-pypi after that time."),
-        ("alice", {}, "it will be published to widget-pypi after that time, as soon as"),
+        ("alice pub", {}, "it is due to be published to widget-pypi after that time."),
+        ("alice", {}, "it is due to be published to widget-pypi after that time, as soon as"),
         ("alice pub", {"manual": True}, "one approver alone can have it published to widget-pypi"),
         ("alice", {"break_glass": None}, "will not be published to widget-pypi unless it is ratified"),
         ("alice", {"files": ("*.whl",)}, "will not be published to widget-pypi, because the release lacks"),

@@ -143,6 +143,8 @@ def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baselin
     ("fields", "context", "details"),
     [
         ({"version": "9.9.9"}, {}, ["version: 9.9.9"]),
+        ({"private": True}, {"locations": ("npm:widget",)}, ["private: true"]),
+        ({"private": True}, {}, []),
         ({"tag": "latest"}, {}, ['tag: "latest"']),
         ({"publishConfig": {"tag": "next", "access": "public"}}, {}, ['publishConfig.tag: "next"']),
         ({"publishConfig": {"proxy": "x"}}, {}, ['publishConfig.proxy: "x"']),

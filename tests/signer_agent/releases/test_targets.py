@@ -16,6 +16,7 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, MINUTE, sign, subject
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.publishers import PYPI, with_targets
+from tests.signer_agent.inspection.archives import npm
 
 PRODUCTION = replace(PYPI, name="production", location=None, manual=True, break_glass=True)
 MONITORED = replace(PYPI, name="mirror", publisher=None)
@@ -207,3 +208,21 @@ def test_inspectors_do_not_mistake_the_url_of_a_registry_for_the_package_name(pe
     request = people.org.submit_request()
     inputs = build_inspection_input(people.agent_factory.synced("alice"), request, LocalArtifacts(), {}, ".")
     assert inputs.locations == ("npm:widget",)
+
+
+@pytest.mark.slow
+@pytest.mark.inspected
+@pytest.mark.policy(**with_targets(replace(PYPI, name="npm", location="npm:widget", files=("widget.tgz",))))
+def test_a_package_that_the_npm_target_refuses_is_never_promised_to_be_published(people: CliOrg) -> None:
+    manifest = '{"name": "widget", "version": "1.0", "publishConfig": {"tag": "next"}}'
+    people.build(npm({"package.json": manifest}), "widget.tgz")
+    request = "request widget@1.0 widget.tgz"
+
+    unsigned = people.refused("rita", request, "no").text
+    assert "The built-in npm target refuses this package" in unsigned
+    assert "publishConfig.tag" in unsigned
+
+    people.run("rita", f"{request} --yes")
+    reviewed = people.run("alice", "review widget@1.0").text
+    assert "refuses its package even after approval" in reviewed
+    assert "will be published" not in unsigned + reviewed

@@ -431,7 +431,7 @@ def test_the_page_names_the_targets_of_the_signed_policy(
         assert phone.buttons == ["Reject…"]
         assert "This page needs an upgrade" in phone.words
         return
-    prompt = "will be published to widget-pypi (pypi:widget https://pypi.acme.example/simple)"
+    prompt = "is due to be published to widget-pypi (pypi:widget https://pypi.acme.example/simple)"
     assert prompt in phone.words.lower()
     assert "gadget" not in phone.words
     assert "mirror" not in phone.words
