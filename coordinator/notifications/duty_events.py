@@ -19,7 +19,7 @@ from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.terminal.duty_text import find_command
+from quorumseal.terminal.duty_text import find_command, offer_revocation
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer
 
@@ -89,10 +89,18 @@ def assign_duties(
                     recipient=name,
                     release=f"{record.product}@{record.version}",
                     step=step,
-                    explanation=explain_duty(step, record, viewer),
+                    explanation=_explain_with_alternative(step, record, viewer),
                     label=label,
                     command=command,
                 )
+
+
+def _explain_with_alternative(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str:
+    explanation = explain_duty(step, record, viewer)
+    if revocation := offer_revocation(record, viewer):
+        label, command = revocation
+        return f"{explanation}\n{label}\n{COMMAND_INDENT}{command}"
+    return explanation
 
 
 def _owed_steps(record: ReleaseRecord) -> Iterator[NextStep]:

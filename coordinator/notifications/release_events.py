@@ -41,7 +41,7 @@ from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
 from quorumseal.statements.notes import GoAhead, Unreadable
 from quorumseal.statements.policy_settings import status_url_of, threshold_keys_of
 from quorumseal.terminal.delivery_text import delivery_line
-from quorumseal.terminal.duty_text import command_text, situation_text
+from quorumseal.terminal.duty_text import command_text, offer_revocation, situation_text, still_published_text
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, lapse_text, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
@@ -220,6 +220,12 @@ class ReleaseEvents:
         advice = [self._status_advice()]
         if stale := stale_signatures_text(self._record, self._state.policy):
             advice.append(stale)
+        if warning := still_published_text(self._record):
+            advice.append(warning)
+        if revocation := offer_revocation(self._record, Viewer()):
+            label, command = revocation
+            advice += [label, COMMAND_INDENT + command, "To see the details:"]
+
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
 

@@ -6,7 +6,7 @@ from typing import Final
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.terminal.duty_text import remark_text, severity_of, situation_text
+from quorumseal.terminal.duty_text import remark_text, severity_of, situation_text, still_published_text
 from quorumseal.terminal.summary_line import Viewer
 
 _CLEAR_FROM_STATUS: Final = (PendingAction.REPORT, PendingAction.PUBLISH, PendingAction.RATIFY)
@@ -14,12 +14,18 @@ _CLEAR_FROM_STATUS: Final = (PendingAction.REPORT, PendingAction.PUBLISH, Pendin
 
 def explain_duty(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str:
     """Say in complete sentences why a step is needed."""
-    return _with_refusal(situation_text(step, record, viewer), step)
+    explanation = _with_refusal(situation_text(step, record, viewer), step)
+    if warning := still_published_text(record):
+        return f"{explanation} {warning}"
+    return explanation
 
 
 def list_remarks(record: ReleaseRecord) -> list[tuple[Severity, str]]:
     """Return what a screen must add to a release's status to explain its next steps, most urgent first."""
     remarks = []
+    if warning := still_published_text(record):
+        remarks.append((Severity.WARNING, warning))
+
     for step in reversed(record.next_steps):
         remark = remark_text(step, record)
         if remark and step.action not in _CLEAR_FROM_STATUS:

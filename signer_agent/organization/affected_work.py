@@ -12,7 +12,7 @@ from quorumseal.policy.work_forecast import WorkEffect, forecast_work
 from quorumseal.record.next_steps import PendingAction
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Proposal
-from quorumseal.terminal.duty_text import find_command
+from quorumseal.terminal.duty_text import find_command, offer_revocation
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
@@ -60,12 +60,14 @@ def draw_duties(agent: Agent, screen: Screen) -> None:
     for record, step in duties:
         command = find_command(step, record, viewer)
         if command is not None and not step.is_optional:
-            advice.append((explain_duty(step, record, viewer), command))
+            advice.append((explain_duty(step, record, viewer), command, offer_revocation(record, viewer)))
     advice = list(dict.fromkeys(advice))
 
-    for explanation, command in advice[:_MAX_SHOWN]:
+    for explanation, command, revocation in advice[:_MAX_SHOWN]:
         screen.say(Severity.WAITING, explanation)
         screen.command(*command)
+        if revocation:
+            screen.command(*revocation)
     if hidden := advice[_MAX_SHOWN:]:
         count = count_text(len(hidden), "more task is", "more tasks are")
         screen.command(f"{count} waiting. Ask everyone to run:", "quorumseal list")

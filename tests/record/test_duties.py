@@ -333,6 +333,15 @@ def test_the_files_of_a_thiefs_emergency_are_not_offered_for_ratification(org: I
     assert duties(org) == [f"request-again {PEOPLE} FILE"]
 
 
+def test_only_those_whom_the_rule_allows_are_offered_revocation_after_a_theft(org: InMemoryOrg) -> None:
+    org.release(by="alice dan")
+    assert not org.record().revokers
+
+    change_rule(org, "revoke", requesters=names("engineering"))
+    rotate_key(org, "dan", revoked_keys=revoked_keys("dan"))
+    assert " ".join(org.record().revokers) == "alice bob"
+
+
 def test_a_release_is_approved_again_if_a_revoked_key_voids_the_bundle_that_replaced_its_first() -> None:
     org = org_with_outdated_release()
     org.release(by="alice dan/2")
