@@ -16,8 +16,8 @@ pytestmark = pytest.mark.slow
 EVERYDAY_SEEDS: Final = (6, 53, 305, 400)
 FURTHER_SEEDS: Final = (0, 13, 20, 46, 63, 297, 312)
 """Together with the everyday histories, these include every event."""
-REGRESSION_SEEDS: Final = (9152, 9245)
-"""In these histories, a request that had ended once hid an approval that was never witnessed."""
+REGRESSION_SEEDS: Final = (9152, 9245, 70148)
+"""In these histories, another request once hid an approval that was never witnessed."""
 DEEP_SEEDS: Final = range(420)
 
 

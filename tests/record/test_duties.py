@@ -19,7 +19,13 @@ from tests.record.duty_helpers import (
     reported_emergency,
 )
 from tests.rules.delivery_helpers import publishing_org, report
-from tests.rules.staff_changes import change_rule, org_with_outdated_release, remove_member, rotate_key
+from tests.rules.staff_changes import (
+    RELEASE_KEYS,
+    change_rule,
+    org_with_outdated_release,
+    remove_member,
+    rotate_key,
+)
 
 HOLDERS = (AwaitedHolder(name="sec-1", reason=HolderReason.POLICY_NOT_ACCEPTED),)
 
@@ -90,6 +96,19 @@ def test_an_interrupted_request_does_not_hide_an_emergency_that_was_never_witnes
 
     assert org.record().main_request == emergency.digest
     assert "request-again rita" in duties(org)
+
+
+def test_a_valid_approval_does_not_hide_an_unwitnessed_one_that_pauses_the_delivery() -> None:
+    org = publishing_org()
+    org.change(release_keys=RELEASE_KEYS)
+    org.release(by="alice dan")
+    rotate_key(org, "dan")
+    unwitnessed = org.release(witness="")
+    org.wait(unwitnessed.expires - org.now)
+    assert duties(org) == ["request-again rita"]
+
+    org.release()
+    assert duties(org) == []
 
 
 def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
