@@ -45,7 +45,15 @@ npm() { "$npm" --workspaces=false "$@"; }
 mkdir "$scratch/found"
 echo '{}' >"$scratch/package.json"
 script=$(realpath "${0%/*}/npm_package.cjs")
-npm_package() { (cd "$scratch" && node "$script" "$npm" "$package" "$version" "$@"); }
+
+npm_package() { # ACTION ARGUMENT...
+    local code=0
+    (cd "$scratch" && node "$script" "$npm" "$package" "$version" "$@") || code=$?
+    # Under systemd's MemoryDenyWriteExecute, a signal ends Node.js, whose stack trace does not name that setting.
+    [ "$code" -le 128 ] || fail "Node.js crashed with exit code $code. If the publisher runs under systemd, follow" \
+        '"If you publish to npm" in step 1 of docs/tutorials/production.md.'
+    return "$code"
+}
 
 fetch_published() { # Downloads the published version to $scratch/found. It returns 1 if there is none.
     if npm pack --json --prefer-online "$package@$version" >../answer 2>../errors; then return; fi
