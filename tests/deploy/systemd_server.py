@@ -21,7 +21,7 @@ echo $$ >"$(mktemp --directory --tmpdir=/sys/fs/cgroup)/cgroup.procs"
 echo $$ >{disk}/pid
 exec systemd-nspawn --directory {disk}/root --machine {name} --boot --register=no --keep-unit --console=pipe \
     --resolv-conf=off --timezone=off --link-journal=no \
-    --bind-ro {checkout} --bind-ro /lab/tools --bind {offsite}
+    --bind-ro {checkout} --bind-ro /lab/tools --bind-ro /lab/node --bind {offsite}
 """
 
 

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows the production guide on two servers with a real systemd, Caddy, a mail server, and pypiserver.
+"""Follows the production guide on two servers with a real systemd, Caddy, a mail server, and a registry.
 
 Options answer the prompts here. tests/docs/test_production.py types the answers at a terminal instead.
 """
 
+import json
 import re
 from pathlib import Path
 from typing import Final
@@ -14,19 +15,22 @@ from tests.deploy.lab import CHECKOUT, HOST, Lab, open_lab
 from tests.deploy.lab.signers import TEAM, Signers
 from tests.deploy.systemd_guides import CADDY_AUTHORITY, PRODUCTION, block, command, find, start_services
 from tests.deploy.systemd_server import OFFSITE, SystemdServer
-from tests.docs.guide import check_output, read_examples
-from tests.signer_agent.publisher.harness import build_sdist, build_wheel
+from tests.docs.guide import check_output, read_examples, read_page
+from tests.signer_agent.publisher.harness import build_sdist, build_tarball, build_wheel
 
 pytestmark = [pytest.mark.deep("systemd"), pytest.mark.slow, pytest.mark.timeout(1800)]
 
 BACKUP: Final = "how-to/backup.md"
+TARGETS: Final = "how-to/publish-targets.md"
+VERDACCIO: Final = "127.0.0.1:4873"
 SEVEN: Final = ("alice", "bob", "carol", "dan", "erin", "frank", "grace")
 PRESENT: Final = tuple(name for name in SEVEN if name != "carol")
 
 
 def localize(text: str) -> str:
-    """Replace the page's index and mail server with the lab's."""
+    """Replace the page's registries and mail server with the lab's."""
     text = text.replace("https://pypi.acme.example", "http://127.0.0.1:8080")
+    text = text.replace("https://npm.acme.example", f"http://{VERDACCIO}")
     return text.replace("smtp.acme.example", HOST)
 
 
@@ -52,7 +56,7 @@ def start_index_and_mail_server(lab: Lab) -> None:
     lab.daemon("mail", f"/opt/client/bin/python -u {mail_server} {HOST} {certificate} mail.key")
 
 
-def create_coordinator(server: SystemdServer) -> str:
+def create_coordinator(server: SystemdServer, registry: str = "pypi") -> str:
     """Follow steps 1 to 3, and return the screen with the invitations."""
     server.run(block(PRODUCTION, "requirements/coordinator.txt"))
     # The servers' checkout is read-only, so new files go into root's home directory.
@@ -60,19 +64,24 @@ def create_coordinator(server: SystemdServer) -> str:
     server.write("~/smtp.password", "hunter2\n")
     server.run(f"cd; {block(PRODUCTION, 'tar -c acme.toml')}")
     (init,) = read_examples(f"```console\n{block(PRODUCTION, '--smtp-password-file')}```")
-    created = server.run(localize(init.command))
+    option = find(rf"--publisher '{registry}:.*?'", read_page(PRODUCTION))
+    created = server.run(localize(re.sub(r"--publisher '.*?'", option, init.command)))
     check_output(init.output, created)
     return created
 
 
-def join_and_start_publisher(publisher: SystemdServer, signers: Signers, invitations: str) -> None:
-    """Install the publisher, and follow steps 6 and 7."""
+def join_team(publisher: SystemdServer, signers: Signers, invitations: str) -> None:
+    """Install the publisher, and follow step 6."""
     publisher.run(block(PRODUCTION, "requirements/publisher.txt"))
     join = command(PRODUCTION, "as-agent publisher quorumseal join")
     invitation = find(r"publisher@acme@\S+", invitations)
     publisher.run(f"{join} {invitation} --yes --no-wait")
     code = signers.join(invitations, SEVEN)
     publisher.run(f"{join} --yes --code {code}")
+
+
+def start_pypi_publisher(publisher: SystemdServer) -> None:
+    """Follow step 7."""
     publisher.write("~/.pypirc", localize(block(PRODUCTION, "__token__")))
     publisher.write("~/publish.toml", block(PRODUCTION, "[publish.widget-pypi]"))
     publisher.run(f"cd; {block(PRODUCTION, 'tar -c .pypirc')}")
@@ -190,7 +199,8 @@ def test_the_team_of_seven_publishes_revokes_and_audits_after_a_reboot_and_repla
         password = start_services(coordinator)
         publisher = SystemdServer(lab, "publisher")
         signers = Signers(lab)
-        join_and_start_publisher(publisher, signers, invitations)
+        join_team(publisher, signers, invitations)
+        start_pypi_publisher(publisher)
 
         coordinator.reboot()
         publisher.reboot()
@@ -208,3 +218,83 @@ def test_the_team_of_seven_publishes_revokes_and_audits_after_a_reboot_and_repla
         replacement = lose_and_restore_server(coordinator, publisher, signers)
         start_new_log_without_carol(replacement, publisher, signers)
         check_recovery(replacement, signers)
+
+
+def start_verdaccio(lab: Lab) -> str:
+    """Start an empty npm registry, and return a token that can publish."""
+    settings = {
+        "storage": "storage",
+        "auth": {"htpasswd": {"file": "htpasswd"}},
+        "packages": {"**": {"access": "$all", "publish": "publisher", "unpublish": "publisher"}},
+        "web": {"enable": False},
+        "listen": VERDACCIO,
+    }
+    (lab.root / "root/verdaccio.yaml").write_text(json.dumps(settings))
+    program = "/lab/node/bin/node /lab/node/verdaccio/node_modules/.bin/verdaccio"
+    # Verdaccio 9 crashes if it reads a tarball before it learns the size. One thread keeps those in order.
+    lab.daemon("verdaccio", f"UV_THREADPOOL_SIZE=1 {program} --config ~/verdaccio.yaml")
+    lab.wait_for(f"cat /var/log/verdaccio.log; curl -fsS {VERDACCIO}/-/ping")
+    login = json.dumps({"name": "publisher", "password": "correct-horse"})
+    account = lab.run(f"curl -fsS -X PUT --json '{login}' {VERDACCIO}/-/user/org.couchdb.user:publisher")
+    return str(json.loads(account)["token"])
+
+
+def start_npm_publisher(publisher: SystemdServer, token: str) -> None:
+    """Follow step 7 with the npm page's settings for direct uploads to a private registry."""
+    publisher.run("ln -s /lab/node/bin/{node,npm} /usr/bin/")
+    # The lab's Node.js would look for this file in its download directory, which a service cannot read.
+    publisher.run("systemctl set-environment OPENSSL_CONF=/etc/ssl/openssl.cnf")
+    publisher.write("~/.npmrc", f"registry=http://{VERDACCIO}\n//{VERDACCIO}/:_authToken={token}\n")
+    publisher.write("~/publish.toml", block(TARGETS, "[publish.widget-npm]").replace('"--stage", ', ""))
+    publisher.run("cd; " + block(PRODUCTION, "tar -c .pypirc").replace(".pypirc", ".npmrc"))
+
+
+def release_tarball(signers: Signers, version: str) -> None:
+    tarball = build_tarball(signers.lab.root / Path(TEAM).relative_to("/"), version)
+    signers.run("frank", f"request widget@{version} {tarball.name} --yes")
+    for name in "alice", "bob", "dan", "grace":
+        signers.run(name, f"approve widget@{version} --yes")
+
+
+def wait_for_tarball(signers: Signers, version: str) -> None:
+    show = signers.command("frank", f"show widget@{version}")
+    signers.lab.wait_for(f"{show} | tee /dev/stderr | grep 'reported its delivery'")
+    url = f"{VERDACCIO}/@acme/widget/-/widget-{version}.tgz"
+    signers.lab.run(f"curl -fsS {url} | cmp - {TEAM}/acme-widget-{version}.tgz")
+
+
+def test_a_failed_npm_delivery_names_the_paragraph_after_which_the_publisher_delivers_and_withdraws() -> None:
+    with open_lab() as lab:
+        lab.install_client()
+        start_index_and_mail_server(lab)
+        token = start_verdaccio(lab)
+        coordinator = SystemdServer(lab, "coordinator")
+        invitations = create_coordinator(coordinator, "npm")
+        start_services(coordinator)
+        assert "smtp.password" in coordinator.run(block(BACKUP, ">~/saved-keys/keys.tar"))
+        publisher = SystemdServer(lab, "publisher")
+        signers = Signers(lab)
+        join_team(publisher, signers, invitations)
+        start_npm_publisher(publisher, token)
+
+        release_tarball(signers, "1.0.0")
+        journal = "journalctl -u quorumseal-agent@publisher --output cat"
+        failure = publisher.wait_for(f"{journal} | tee /dev/stderr | grep -F docs/{PRODUCTION}")
+        paragraph = find(r'follow "(.*?)" in step 1', " ".join(failure.replace("│", "").split()))
+        assert f"**{paragraph}**" in read_page(f"{PRODUCTION}#Install")
+
+        publisher.run(block(PRODUCTION, "npm.conf"))
+        other_instance = "systemctl show --value --property MemoryDenyWriteExecute quorumseal-agent@witness"
+        assert publisher.run(other_instance) == "yes\n"
+        assert "publisher" in publisher.run("as-agent publisher npm whoami")
+        signers.run("alice", find(r"`quorumseal (publish .*?)`", read_page(PRODUCTION)) + " --yes")
+        wait_for_tarball(signers, "1.0.0")
+
+        release_tarball(signers, "1.1.0")
+        wait_for_tarball(signers, "1.1.0")
+        for name in "alice", "dan":
+            lab.run(on_computer(name, "quorumseal revoke", "--yes").replace("@1.0", "@1.1.0"))
+        publisher.wait_for(f"{journal} | tee /dev/stderr | grep 'is withdrawn'")
+        package = json.loads(lab.run(f"curl -fsS {VERDACCIO}/@acme/widget"))
+        assert "revoked" in package["versions"]["1.1.0"]["deprecated"]
+        assert package["dist-tags"] == {"latest": "1.0.0"}
