@@ -29,7 +29,7 @@ def without_exact_version(file_name: str, version: str) -> str:
 def without_version(file_name: str, version: str) -> str:
     """Replace a release's version in a file's name with an asterisk, however the name spells it."""
     spellings = [version.removeprefix("v")]
-    spellings += [found for found in _VERSION.findall(file_name) if is_spelling_of(found, version)]
+    spellings += [spelling for spelling in _VERSION.findall(file_name) if is_spelling_of(spelling, version)]
 
     # Only the longest spelling is replaced, which leaves the end of widget-3.11.0-python-3.11 alone.
     for spelling in sorted(spellings, key=len, reverse=True):

@@ -27,6 +27,7 @@ PROMPT = (
 FINDING = 'The publisher "pub" has not confirmed the rejection, hold, revocation, or policy of'
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
+WITH_NPM = with_targets(replace(PYPI, name="npm", location="npm:widget", files=("widget.tgz",)))
 
 pytestmark = pytest.mark.policy(**POLICY_CHANGES)
 
@@ -212,7 +213,7 @@ def test_inspectors_do_not_mistake_the_url_of_a_registry_for_the_package_name(pe
 
 @pytest.mark.slow
 @pytest.mark.inspected
-@pytest.mark.policy(**with_targets(replace(PYPI, name="npm", location="npm:widget", files=("widget.tgz",))))
+@pytest.mark.policy(signers=WITH_NPM["signers"], notes=WITH_NPM["notes"])
 def test_a_package_that_the_npm_target_refuses_is_never_promised_to_be_published(people: CliOrg) -> None:
     manifest = '{"name": "widget", "version": "1.0", "publishConfig": {"tag": "next"}}'
     people.build(npm({"package.json": manifest}), "widget.tgz")
