@@ -325,14 +325,13 @@ def test_a_partial_upload_is_deleted_after_a_day(org: GrpcOrg, hours: int, is_ke
 def test_files_of_a_release_past_its_retention_cannot_be_uploaded_again(org: GrpcOrg) -> None:
     restart(org, keep_days=0)
     releases = []
-    for version in "123":
+    for version in map(str, range(1, 12)):  # The last ten are kept as baselines.
         releases.append(org.approve(request_files(org, version.encode(), version=version)))
         org.witness()
-    assert [upload(org, asked, asked.version.encode()) for asked in releases] == [
-        "storage.refused expired",
-        None,
-        None,
-    ]
+
+    oldest, *last_ten = (upload(org, asked, asked.version.encode()) for asked in releases)
+    assert oldest == "storage.refused expired"
+    assert last_ten == [None] * 10
 
 
 def test_an_upload_counts_as_running_until_it_completes_or_stalls(

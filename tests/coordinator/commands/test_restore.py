@@ -189,7 +189,7 @@ def test_a_new_log_can_start_without_the_old_log_key_or_the_latest_entries(is_di
     with running(settings()) as coordinator:
         assert coordinator.health().is_serving
         assert (
-            "The proposal for a new log is waiting for alice, bob, or carol"
+            "The proposal for a new log is waiting for 2 of alice, bob, and carol"
             in run_operator_command("doctor", exit_code=3).text
         )
 
