@@ -65,9 +65,9 @@ def draw_duties(agent: Agent, screen: Screen) -> None:
 
     for explanation, command, revocation in advice[:_MAX_SHOWN]:
         screen.say(Severity.WAITING, explanation)
-        screen.command(*command)
         if revocation:
             screen.command(*revocation)
+        screen.command(*command)
     if hidden := advice[_MAX_SHOWN:]:
         count = count_text(len(hidden), "more task is", "more tasks are")
         screen.command(f"{count} waiting. Ask everyone to run:", "quorumseal list")
