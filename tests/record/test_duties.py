@@ -18,7 +18,7 @@ from tests.record.duty_helpers import (
     duties_after_lost_objection,
     reported_emergency,
 )
-from tests.rules.delivery_helpers import publishing_org, report
+from tests.rules.delivery_helpers import INDEX, SITE, notes_with, publishing_org, report
 from tests.rules.staff_changes import (
     RELEASE_KEYS,
     change_rule,
@@ -26,6 +26,7 @@ from tests.rules.staff_changes import (
     remove_member,
     rotate_key,
 )
+from tests.rules.submission_helpers import attempt
 
 HOLDERS = (AwaitedHolder(name="sec-1", reason=HolderReason.POLICY_NOT_ACCEPTED),)
 
@@ -109,6 +110,22 @@ def test_a_valid_approval_does_not_hide_an_unwitnessed_one_that_pauses_the_deliv
 
     org.release()
     assert duties(org) == []
+
+
+def test_an_unwitnessed_approval_for_a_new_target_is_requested_again_only_once() -> None:
+    org = publishing_org()
+    org.change(notes=notes_with(INDEX))
+    report(org, org.release(), "started delivered")
+    org.change(notes=notes_with(INDEX, SITE))
+    unwitnessed = org.release(witness="")
+    assert attempt(org, org.submit_request) == "request.already_approved"
+
+    org.wait(unwitnessed.expires - org.now)
+    assert duties(org) == ["request-again rita"]
+
+    org.release()
+    assert duties(org) == []
+    assert attempt(org, org.submit_request) == "request.already_approved"
 
 
 def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
