@@ -329,7 +329,7 @@ def _present_emergency(
     draw_request(context, params, review, _heading(context, params.release, plan.review), approves=approves)
     note_files(context, review.request, is_read=not options.yes)
 
-    draw_consequences(context, review.request, plan.review)
+    draw_consequences(context, review, plan.review)
     if plan.obstacle:
         follow_up = 'Afterward, "quorumseal list" says who must request the ratification'
         warning = f"A regular request is not possible now. {plan.obstacle}. {follow_up}."

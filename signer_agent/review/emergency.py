@@ -130,8 +130,9 @@ def describe_both(verb: str, emergency: Approval, regular: Approval | None) -> s
     return question
 
 
-def draw_consequences(context: CommandContext, emergency: Request, regular: Review | None) -> None:
+def draw_consequences(context: CommandContext, review: Review, regular: Review | None) -> None:
     """Say what an emergency needs, where it will and will not be published, and what must follow."""
+    emergency = review.request
     state = context.agent.state
     rule = context.agent.find_rule(emergency)
     settings = require_readable(state.settings)
@@ -151,6 +152,8 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
         publishes = f"To {describe_targets(targets)}"
         if DeliveryReason.WITNESS in predicted.values():
             publishes += ", once enough witnesses are online"
+        if review.is_refused_by_npm_target:
+            publishes += ", except that the built-in npm target refuses its package"
         facts.append(("Publishes", f"{publishes}. An upload cannot be undone."))
 
     ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)

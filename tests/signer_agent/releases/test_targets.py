@@ -27,7 +27,9 @@ PROMPT = (
 FINDING = 'The publisher "pub" has not confirmed the rejection, hold, revocation, or policy of'
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
-WITH_NPM = with_targets(replace(PYPI, name="npm", location="npm:widget", files=("widget.tgz",)))
+WITH_NPM = with_targets(
+    replace(PYPI, name="npm", location="npm:widget", files=("widget.tgz",), break_glass=True)
+)
 
 pytestmark = pytest.mark.policy(**POLICY_CHANGES)
 
@@ -227,3 +229,7 @@ def test_a_package_that_the_npm_target_refuses_is_never_promised_to_be_published
     reviewed = people.run("alice", "review widget@1.0").text
     assert "refuses its package even after approval" in reviewed
     assert "will be published" not in unsigned + reviewed
+
+    emergency = people.refused("alice", "break-glass widget@1.0 --reason Down.", "no").text
+    assert "Publishes To npm (npm:widget)" in emergency
+    assert "except that the built-in npm target refuses its package" in emergency
