@@ -231,7 +231,9 @@ class ReleaseEvents:
 
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
         if verdict.validity is Validity.REVOKED_KEY:
-            return replace(notice, to=notice.to | {AUDIT})
+            # A later revocation of the release itself must not look like a duplicate of this notice.
+            about = f"{notice.about} {verdict.validity}"
+            return replace(notice, about=about, to=notice.to | {AUDIT})
 
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:

@@ -56,9 +56,25 @@ def test_messages_and_the_dashboard_offer_revocation(org: Organization) -> None:
         assert WARNING in text
         assert REVOKE in text
 
+    policy_text = " ".join(notifier.message("alice", "policy").notification.paragraphs)
+    assert "stays published until it is revoked too" in policy_text
+
     page = ReleaseView(org.record(), org.state)
+    assert page.badge.label == "Key revoked"
     assert WARNING in [banner.message for banner in page.banners()]
     assert [advice.command for advice in page.advice()] == ["quorumseal request widget@1.0", REVOKE]
+
+
+def test_the_requester_also_hears_of_the_revocation_that_follows_a_theft(org: Organization) -> None:
+    notifier = Notifier(org)
+    revoke_dans_key(org)
+    notifier.dispatch(MINUTE)
+
+    org.approve(org.submit_request("alice", "revoke", artifacts=FILES), "alice erin")
+    notifier.dispatch(MINUTE)
+
+    assert "widget 1.0 is revoked" in notifier.message("frank", "revoked").notification.paragraphs[0]
+    assert ReleaseView(org.record(), org.state).badge.label == "Revoked"
 
 
 def test_an_undelivered_release_is_not_said_to_be_at_a_target(org: Organization) -> None:
