@@ -30,6 +30,7 @@ from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.replica.errors import explain
 from signer_agent.review.approval import (
+    NPM_EXCEPTION,
     ApprovalOptions,
     approved_roles,
     check_may_approve,
@@ -152,8 +153,8 @@ def draw_consequences(context: CommandContext, review: Review, regular: Review |
         publishes = f"To {describe_targets(targets)}"
         if DeliveryReason.WITNESS in predicted.values():
             publishes += ", once enough witnesses are online"
-        if review.is_refused_by_npm_target:
-            publishes += ", except that the built-in npm target refuses its package"
+        if review.has_refused_npm_package:
+            publishes += f", {NPM_EXCEPTION}"
         facts.append(("Publishes", f"{publishes}. An upload cannot be undone."))
 
     ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)
