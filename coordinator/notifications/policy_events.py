@@ -156,7 +156,7 @@ def _describe_adoption(previous: LoggedPolicy, state: LogState) -> str:
         text += "\nThe policy starts a new log. Releases that it retires are no longer valid."
     elif old.revoked_keys != new.revoked_keys:
         text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
-        text += '\nSuch a release stays published until it is revoked too. "quorumseal list" says how.'
+        text += '\nSuch a release stays published until it is revoked too, with "quorumseal revoke".'
     if unblocks_of(new):
         text += "\nThe policy unblocks keys, so whoever has those keys can sign again."
     return text + "\nIf another proposal was still open, it must be proposed again."

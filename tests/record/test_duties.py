@@ -18,7 +18,7 @@ from tests.record.duty_helpers import (
     duties_after_lost_objection,
     reported_emergency,
 )
-from tests.rules.delivery_helpers import INDEX, SITE, notes_with, publishing_org, report
+from tests.rules.delivery_helpers import INDEX, SITE, notes_with, publishing_org, release_again, report
 from tests.rules.staff_changes import (
     RELEASE_KEYS,
     change_rule,
@@ -126,6 +126,37 @@ def test_an_unwitnessed_approval_for_a_new_target_is_requested_again_only_once()
     org.release()
     assert duties(org) == []
     assert attempt(org, org.submit_request) == "request.already_approved"
+
+
+def test_an_unwitnessed_approval_is_requested_again_even_if_its_target_was_removed() -> None:
+    org = publishing_org()
+    org.change(notes=notes_with(INDEX))
+    org.release()
+    org.change(notes=notes_with(INDEX, SITE))
+    unwitnessed = org.release(witness="")
+    org.wait(unwitnessed.expires - org.now)
+    org.change(notes=notes_with(INDEX))
+
+    assert duties(org) == ["request-again rita"]
+
+
+def test_a_lifted_revocation_does_not_hide_a_replacement_that_depends_on_a_revoked_key() -> None:
+    org = publishing_org()
+    first = org.release()
+    report(org, first, "started delivered")
+    org.release(action="revoke")
+    report(org, first, "withdrawn")
+    replacement = release_again(org, by="alice dan", artifacts=OTHER_FILES)
+    report(org, replacement, "started delivered")
+
+    rotate_key(org, "dan")
+    org.change(revoked_keys=revoked_keys("dan"))
+
+    record = org.record()
+    assert record.main_request == replacement.digest
+    assert record.deliveries[0].state == "delivered"
+    assert record.revokers
+    assert duties(org) == ["request-again rita"]
 
 
 def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
