@@ -30,7 +30,7 @@ from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.replica.errors import explain
 from signer_agent.review.approval import (
-    NPM_EXCEPTION,
+    NPM_CAVEAT,
     ApprovalOptions,
     approved_roles,
     check_may_approve,
@@ -154,7 +154,7 @@ def draw_consequences(context: CommandContext, review: Review, regular: Review |
         if DeliveryReason.WITNESS in predicted.values():
             publishes += ", once enough witnesses are online"
         if review.has_refused_npm_package:
-            publishes += f", {NPM_EXCEPTION}"
+            publishes += f", {NPM_CAVEAT}"
         facts.append(("Publishes", f"{publishes}. An upload cannot be undone."))
 
     ratification = _foresee_ratification(context.agent, regular.request if regular else emergency)

@@ -24,7 +24,7 @@ PROMPT = (
     'Once approved, widget 1.0 will be published to production after "quorumseal publish" and '
     "widget-pypi (pypi:widget https://pypi.acme.example/simple)."
 )
-NPM_EXCEPTION = "except for any package that the built-in npm target refuses"
+NPM_CAVEAT = "except for any package that the built-in npm target refuses"
 FINDING = 'The publisher "pub" has not confirmed the rejection, hold, revocation, or policy of'
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
@@ -228,12 +228,12 @@ def test_a_package_that_the_npm_target_refuses_is_never_promised_to_be_published
 
     people.run("rita", f"{request} --yes")
     reviewed = people.run("alice", "review widget@1.0").text
-    assert NPM_EXCEPTION in reviewed
+    assert NPM_CAVEAT in reviewed
     assert "will be published" not in unsigned + reviewed
 
     emergency = people.refused("alice", "break-glass widget@1.0 --reason Down.", "no").text
     assert "Publishes To npm (npm:widget)" in emergency
-    assert NPM_EXCEPTION in emergency
+    assert NPM_CAVEAT in emergency
 
 
 @pytest.mark.slow
@@ -245,4 +245,4 @@ def test_a_refused_decoy_does_not_suggest_that_nothing_is_published(people: CliO
     people.run("rita", "request widget@1.0 widget.tgz docs.tgz --yes")
 
     reviewed = people.run("alice", "review widget@1.0").text
-    assert f"widget 1.0 goes to npm (npm:widget), {NPM_EXCEPTION}." in reviewed
+    assert f"widget 1.0 goes to npm (npm:widget), {NPM_CAVEAT}." in reviewed
