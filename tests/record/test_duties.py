@@ -159,6 +159,23 @@ def test_a_lifted_revocation_does_not_hide_a_replacement_that_depends_on_a_revok
     assert duties(org) == ["request-again rita"]
 
 
+def test_an_invalid_replacement_does_not_hide_a_failed_withdrawal() -> None:
+    org = publishing_org()
+    first = org.release()
+    report(org, first, "started delivered")
+    org.release(action="revoke")
+    report(org, first, "not-withdrawn")
+    replacement = release_again(org, by="alice dan", artifacts=OTHER_FILES)
+
+    rotate_key(org, "dan")
+    org.change(revoked_keys=revoked_keys("dan"))
+    assert org.record().deliveries[0].state == "not-withdrawn"
+
+    org.release(action="revoke", artifacts=OTHER_FILES)
+    report(org, replacement, "withdrawn")
+    assert org.record().deliveries[0].state == "not-withdrawn"
+
+
 def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
     org.submit_request()
     org.change()
