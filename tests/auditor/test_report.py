@@ -89,7 +89,7 @@ def test_approvals_stay_listed_after_a_key_is_revoked(owner: str, approvers: str
 
     write_report(org)
 
-    assert text_of("widget@1.0").startswith("widget@1.0 Revoked")
+    assert text_of("widget@1.0").startswith("widget@1.0 Key revoked")
     assert text_of("widget@1.0").endswith(f"engineering 1 1 bob security 1 1 {approvers}")
     assert "but it depends on a key that was later revoked" in text_of("widget@1.0")
     assert "Met rule" not in text_of("widget@1.0")
