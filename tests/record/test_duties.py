@@ -3,6 +3,7 @@
 
 import pytest
 
+from quorumseal.kernel.statements import Request
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.record.release_record import find_ratification_veto
 from quorumseal.replay.log_state import revocations_of
@@ -140,13 +141,18 @@ def test_an_unwitnessed_approval_is_requested_again_even_if_its_target_was_remov
     assert duties(org) == ["request-again rita"]
 
 
-def test_a_lifted_revocation_does_not_hide_a_replacement_that_depends_on_a_revoked_key() -> None:
-    org = publishing_org()
+def replace_revoked_release(org: InMemoryOrg, withdrawal_outcome: str) -> Request:
+    """Deliver and revoke a release, and return a replacement with other files that depends on Dan's key."""
     first = org.release()
     report(org, first, "started delivered")
     org.release(action="revoke")
-    report(org, first, "withdrawn")
-    replacement = release_again(org, by="alice dan", artifacts=OTHER_FILES)
+    report(org, first, withdrawal_outcome)
+    return release_again(org, by="alice dan", artifacts=OTHER_FILES)
+
+
+def test_a_lifted_revocation_does_not_hide_a_replacement_that_depends_on_a_revoked_key() -> None:
+    org = publishing_org()
+    replacement = replace_revoked_release(org, "withdrawn")
     report(org, replacement, "started delivered")
 
     rotate_key(org, "dan")
@@ -161,11 +167,7 @@ def test_a_lifted_revocation_does_not_hide_a_replacement_that_depends_on_a_revok
 
 def test_an_invalid_replacement_does_not_hide_a_failed_withdrawal() -> None:
     org = publishing_org()
-    first = org.release()
-    report(org, first, "started delivered")
-    org.release(action="revoke")
-    report(org, first, "not-withdrawn")
-    replacement = release_again(org, by="alice dan", artifacts=OTHER_FILES)
+    replacement = replace_revoked_release(org, "not-withdrawn")
 
     rotate_key(org, "dan")
     org.change(revoked_keys=revoked_keys("dan"))
