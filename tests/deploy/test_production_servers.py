@@ -101,9 +101,13 @@ def release(lab: Lab) -> None:
     lab.run(f"diff -r packages {TEAM}/dist")
 
 
-def verify_and_revoke(lab: Lab) -> None:
+def hand_out_trust_file(lab: Lab) -> None:
     lab.run(on_computer("frank", "quorumseal policy show"))
     lab.run(f"install -D -t ~/keys/acme {TEAM}/trust*.json")
+
+
+def verify_and_revoke(lab: Lab) -> None:
+    hand_out_trust_file(lab)
     # The lab's settings for pip turn off every index.
     lab.run(f"export PIP_CONFIG_FILE=/dev/null; {on_computer('user', 'pip download')}")
     verify = on_computer("user", "quorumseal verify")
@@ -263,6 +267,13 @@ def wait_for_tarball(signers: Signers, version: str) -> None:
     signers.lab.run(f"curl -fsS {url} | cmp - {TEAM}/acme-widget-{version}.tgz")
 
 
+def download_and_verify_tarball(version: str) -> str:
+    """Return a script that follows step 11 in an empty directory, so that only the download can verify."""
+    variables = f"PATH=/opt/client/bin:/lab/node/bin:$PATH SSL_CERT_FILE={OFFSITE}/root.crt"
+    commands = localize(block(PRODUCTION, "npm pack")).replace("1.0.0", version)
+    return f"cd $(mktemp -d); export {variables}; {commands}"
+
+
 def test_a_failed_npm_delivery_names_the_paragraph_after_which_the_publisher_delivers_and_withdraws() -> None:
     with open_lab() as lab:
         lab.install_client()
@@ -289,6 +300,9 @@ def test_a_failed_npm_delivery_names_the_paragraph_after_which_the_publisher_del
         assert "publisher" in publisher.run("as-agent publisher npm whoami")
         signers.run("alice", find(r"`quorumseal (publish .*?)`", read_page(PRODUCTION)) + " --yes")
         wait_for_tarball(signers, "1.0.0")
+        coordinator.run(f"cp {CADDY_AUTHORITY}/root.crt {OFFSITE}")
+        hand_out_trust_file(lab)
+        assert "Not revoked as of" in lab.run(download_and_verify_tarball("1.0.0"))
 
         release_tarball(signers, "1.1.0")
         wait_for_tarball(signers, "1.1.0")
@@ -298,3 +312,4 @@ def test_a_failed_npm_delivery_names_the_paragraph_after_which_the_publisher_del
         package = json.loads(lab.run(f"curl -fsS {VERDACCIO}/@acme/widget"))
         assert "revoked" in package["versions"]["1.1.0"]["deprecated"]
         assert package["dist-tags"] == {"latest": "1.0.0"}
+        assert "release.revoked" in lab.wait_for(f"! ({download_and_verify_tarball('1.1.0')})")
