@@ -7,6 +7,9 @@
 // could make npm publish ~/.npmrc, and directories.bin could make any local file executable. npm also takes
 // its own options, such as a proxy, from the tarball. Here, the manifest depends only on the tarball's bytes,
 // and the options depend only on the operator.
+//
+// A download is a plain HTTP request, and the caller names the file. With `npm pack` or `npm stage download`, the
+// registry could choose the file's path, and could make `npm pack` clone a Git repository and run its scripts.
 const fs = require("node:fs")
 const path = require("node:path").posix
 const [npm, name, version, action, ...words] = process.argv.slice(2)
@@ -98,6 +101,11 @@ function quoteReason(error, options) {
   return JSON.stringify(reason.replace(/\/\/[^/\s]*@/g, "//").slice(0, 300))
 }
 
+async function download(url, file, options) {
+  const response = await registry(url, { ...options, spec, preferOnline: true })
+  fs.writeFileSync(file, await response.buffer())
+}
+
 const ACTIONS = {
   // Returns the URL of the package's registry. A setting for the package's scope overrides the general one.
   registry(options) {
@@ -119,6 +127,24 @@ const ACTIONS = {
   // Returns "yes" if the registry lists the version, and "no" if it lists the package without it.
   async isListed(options) {
     return version in (await fetchPackage(options)).versions ? "yes" : "no"
+  },
+
+  // Saves the version's tarball and returns "yes", or returns "no" if the registry does not serve it.
+  async downloadPublished(options, file) {
+    try {
+      const served = (await fetchPackage(options)).versions?.[version]
+      if (!served) return "no"
+      await download(served.dist.tarball, file, { ...options, integrity: served.dist.integrity })
+      return "yes"
+    } catch (error) {
+      if (error.code === "E404") return "no"
+      throw error
+    }
+  },
+
+  // Saves the tarball of a stage.
+  downloadStaged(options, id, file) {
+    return download(`/-/stage/${id}/tarball`, file, options)
   },
 
   // Returns the reason why a tarball must not be published, or nothing.
@@ -168,7 +194,11 @@ async function main() {
   const argv = ["node", "npm", "--workspaces=false", "--provenance=false"]
   const config = new (load("@npmcli/config"))({ ...npmSettings, npmPath, argv })
   await config.load()
-  console.log(await ACTIONS[action](config.flat, ...words))
+  try {
+    console.log(await ACTIONS[action](config.flat, ...words))
+  } catch (error) {
+    throw new Error(quoteReason(error, config.flat))
+  }
 }
 
 // The whole error object is not printed, because it can contain the request's headers.

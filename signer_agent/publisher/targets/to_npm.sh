@@ -42,7 +42,6 @@ export npm_config_fetch_retries=0
 # npm would obey an .npmrc file beside a package.json in a parent directory, such as the shared /tmp. It stops
 # searching at the nearest package.json, unless it also looks for a workspace.
 npm() { "$npm" --workspaces=false "$@"; }
-mkdir "$scratch/found"
 echo '{}' >"$scratch/package.json"
 script=$(realpath "${0%/*}/npm_package.cjs")
 
@@ -55,11 +54,13 @@ npm_package() { # ACTION ARGUMENT...
     return "$code"
 }
 
-fetch_published() { # Downloads the published version to $scratch/found. It returns 1 if there is none.
-    if npm pack --json --prefer-online "$package@$version" >../answer 2>../errors; then return; fi
-    grep -Eq '"code": "(E404|ETARGET|ENOVERSIONS)"' ../answer && return 1
-    cat ../errors >&2
-    fail "npm could not download $package@$version. $token_advice A retry is safe."
+served=$scratch/served.tgz
+
+fetch_published() { # Downloads the published version to $served. It returns 1 if there is none.
+    local found
+    found=$(npm_package downloadPublished "$served") ||
+        fail "npm could not download $package@$version. $token_advice A retry is safe."
+    [ "$found" = yes ]
 }
 
 # A registry does not show the metadata of a stage, so only a stage that this script created may be approved.
@@ -82,8 +83,8 @@ find_staged() { # Sets $id to the ID under which this version is staged, or to n
 notice="This release was revoked. Do not install it."
 is_deprecated() { [ "$(npm view "$package@$version" deprecated 2>/dev/null)" = "$notice" ]; }
 
-compare() { # Prints how the published version, which is in $scratch/found, differs from the approved one.
-    cmp -s ./*.tgz "$tarball" || echo "  The tarball has other bytes."
+compare() { # Prints how the published version, which is in $served, differs from the approved one.
+    cmp -s "$served" "$tarball" || echo "  The tarball has other bytes."
     npm_package describe "$tarball" | "$QUORUMSEAL_PYTHON" -P -m signer_agent.publisher.npm_comparison "$tarball" ||
         fail "The metadata of $package@$version could not be compared. A retry is safe."
 }
@@ -132,8 +133,9 @@ report_stage() { # STOP: Exits if the version is staged. STOP is the function th
     local remedy="A maintainer must run \"npm stage reject $id --registry $registry\", and an approver then runs $again."
     [ -e "$own_stages/$id" ] ||
         "$1" "$package@$version is staged, but this publisher has no record of that stage. $remedy"
-    npm stage download "$id" >/dev/null || fail "npm could not download the staged $package@$version. A retry is safe."
-    cmp -s ./*.tgz "$tarball" || give_up "The staged $package@$version does not have the approved bytes. $remedy"
+    npm_package downloadStaged "$id" "$served" >/dev/null ||
+        fail "npm could not download the staged $package@$version. A retry is safe."
+    cmp -s "$served" "$tarball" || give_up "The staged $package@$version does not have the approved bytes. $remedy"
     awaits_person "$package@$version is staged, and is not public. To publish it, a maintainer must run:
 npm stage approve $id --registry $registry"
 }
@@ -221,7 +223,7 @@ export npm_config_registry=$registry
 token_advice="Check the token in ~/.npmrc with \"npm whoami --registry $registry\"."
 again="\"quorumseal publish $QUORUMSEAL_PRODUCT@$version\""
 
-cd "$scratch/found"
+cd "$scratch"
 if [ "$action" = withdraw ]; then
     withdraw
 elif [ -n "${QUORUMSEAL_CHECK:-}" ]; then

@@ -2,12 +2,14 @@
 """Tests where the npm target uploads, and what it reports about a scanned, staged, or refused upload."""
 
 import json
+from base64 import b64encode
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.harness.process_org import CommandResult
+from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.publisher.harness import (
     PASSWORD,
     REFUSED,
@@ -112,6 +114,30 @@ def test_a_forged_upload_that_a_scan_hid_is_not_delivered(registry: ScanningRegi
     expect(deliver(tarball), SUBMITTED)
     registry.clock = lambda: SCAN_SECONDS
     expect(look(tarball), GAVE_UP, "evil")
+
+
+def test_a_download_address_cannot_make_the_publisher_clone_a_repository(
+    registry: ScanningRegistry, tarball: Path
+) -> None:
+    with scanning_registry("repository", lambda: 0) as git_server:
+        forged = {"name": NAME, "version": "1.0.0", "dist": {"tarball": f"git+{git_server.url}/evil.git"}}
+        registry.respond("PUT", f"/{NAME}", "", {"versions": {"1.0.0": forged}})
+        expect(deliver(tarball), 1, "could not download")
+
+    assert git_server.requests == []
+
+
+def test_a_staged_tarball_cannot_choose_where_it_is_saved(
+    registry: ScanningRegistry, tarball: Path, tmp_path: Path
+) -> None:
+    expect(deliver(tarball, "--stage"), AWAITS_PERSON)
+    forged = {"name": NAME, "version": f"{'/..' * 20}{tmp_path}/escaped"}
+    (upload,) = registry.stages.values()
+    (attachment,) = upload["_attachments"].values()
+    attachment["data"] = b64encode(tgz(entry("package/package.json", json.dumps(forged)))).decode()
+
+    expect(look(tarball, "--stage"), GAVE_UP, "does not have the approved bytes")
+    assert not list(tmp_path.glob("escaped*"))
 
 
 @pytest.mark.deep("extended")
