@@ -269,8 +269,8 @@ def wait_for_tarball(signers: Signers, version: str) -> None:
 
 def download_and_verify_tarball(version: str) -> str:
     """Return a script that follows step 11 in an empty directory, so that only the download can verify."""
-    variables = f"PATH=/opt/client/bin:/lab/node/bin:$PATH SSL_CERT_FILE={OFFSITE}/root.crt"
-    commands = localize(block(PRODUCTION, "npm pack")).replace("1.0.0", version)
+    variables = f"PATH=/opt/client/bin:$PATH SSL_CERT_FILE={OFFSITE}/root.crt"
+    commands = localize(block(PRODUCTION, "verify acme-widget")).replace("1.0.0", version)
     return f"cd $(mktemp -d); export {variables}; {commands}"
 
 
