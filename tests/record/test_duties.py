@@ -178,6 +178,36 @@ def test_an_invalid_replacement_does_not_hide_a_failed_withdrawal() -> None:
     assert org.record().deliveries[0].state == "not-withdrawn"
 
 
+def test_each_target_shows_the_files_of_a_replaced_release_that_it_may_still_have() -> None:
+    org = publishing_org()
+    first = org.release()
+    report(org, first, "started delivered")
+    org.release(action="revoke")
+    report(org, first, "not-withdrawn")
+    report(org, first, "withdrawn", by="deployer", target="site")
+    replacement = release_again(org, by="alice dan", artifacts=OTHER_FILES)
+    report(org, replacement, "started delivered", by="deployer", target="site")
+
+    rotate_key(org, "dan", revoked_keys=revoked_keys("dan"))
+    assert [delivery.state for delivery in org.record().deliveries] == ["not-withdrawn", "delivered"]
+    assert org.record().revokers
+
+    org.release(action="revoke", artifacts=OTHER_FILES)
+    assert [delivery.state for delivery in org.record().deliveries] == ["not-withdrawn", "withdrawing"]
+
+    report(org, replacement, "withdrawn", by="deployer", target="site")
+    assert [delivery.state for delivery in org.record().deliveries] == ["not-withdrawn", "withdrawn"]
+    assert org.record().main_request == replacement.digest
+
+
+def test_nobody_is_told_to_remove_a_version_whose_replacement_is_valid() -> None:
+    org = publishing_org()
+    report(org, replace_revoked_release(org, "not-withdrawn"), "started delivered")
+
+    assert org.record().deliveries[0].state == "delivered"
+    assert duties(org) == []
+
+
 def test_a_decoy_with_other_files_hides_no_duty(org: InMemoryOrg) -> None:
     org.submit_request()
     org.change()

@@ -2557,7 +2557,8 @@ type ReleaseRecord struct {
 	// The actions that are pending.
 	NextSteps []*ReleaseRecord_NextStep `protobuf:"bytes,12,rep,name=next_steps,json=nextSteps,proto3" json:"next_steps,omitempty"`
 	// The state of the main request's files at each target that has a publisher. A revoked release also
-	// lists its former targets.
+	// lists its former targets. If the version is revoked or lapsed, an unfinished withdrawal of any of its
+	// files takes priority.
 	Deliveries    []*ReleaseRecord_Delivery `protobuf:"bytes,13,rep,name=deliveries,proto3" json:"deliveries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

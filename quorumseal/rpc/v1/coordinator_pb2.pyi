@@ -1999,7 +1999,8 @@ class ReleaseRecord(_message.Message):
     @_builtins.property
     def deliveries(self) -> _containers.RepeatedCompositeFieldContainer[Global___ReleaseRecord.Delivery]:
         """The state of the main request's files at each target that has a publisher. A revoked release also
-        lists its former targets.
+        lists its former targets. If the version is revoked or lapsed, an unfinished withdrawal of any of its
+        files takes priority.
         """
 
     def __init__(
