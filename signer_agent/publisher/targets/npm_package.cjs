@@ -8,7 +8,7 @@
 // its own options, such as a proxy, from the tarball. Here, the manifest depends only on the tarball's bytes,
 // and the options depend only on the operator.
 //
-// A download is a plain HTTP request, and the caller names the file. With `npm pack` or `npm stage download`, the
+// A download is a single GET request, and the caller names the file. With `npm pack` or `npm stage download`, the
 // registry could choose the file's path, and could make `npm pack` clone a Git repository and run its scripts.
 const fs = require("node:fs")
 const path = require("node:path").posix
@@ -129,12 +129,16 @@ const ACTIONS = {
     return version in (await fetchPackage(options)).versions ? "yes" : "no"
   },
 
-  // Saves the version's tarball and returns "yes", or returns "no" if the registry does not serve it.
+  // Returns "yes" if the registry serves the version, and "no" otherwise. It saves the tarball only if that has
+  // the registry's scheme, host, and port, because npm would also send the token to that host without TLS.
   async downloadPublished(options, file) {
     try {
       const served = (await fetchPackage(options)).versions?.[version]
       if (!served) return "no"
-      await download(served.dist.tarball, file, { ...options, integrity: served.dist.integrity })
+      const url = new URL(served.dist.tarball)
+      if (url.origin === new URL(ACTIONS.registry(options)).origin) {
+        await download(url.href, file, { ...options, integrity: served.dist.integrity })
+      }
       return "yes"
     } catch (error) {
       if (error.code === "E404") return "no"

@@ -84,7 +84,11 @@ notice="This release was revoked. Do not install it."
 is_deprecated() { [ "$(npm view "$package@$version" deprecated 2>/dev/null)" = "$notice" ]; }
 
 compare() { # Prints how the published version, which is in $served, differs from the approved one.
-    cmp -s "$served" "$tarball" || echo "  The tarball has other bytes."
+    if [ ! -e "$served" ]; then
+        echo "  The tarball's URL does not have the scheme, host, and port of $registry."
+    elif ! cmp -s "$served" "$tarball"; then
+        echo "  The tarball has other bytes."
+    fi
     npm_package describe "$tarball" | "$QUORUMSEAL_PYTHON" -P -m signer_agent.publisher.npm_comparison "$tarball" ||
         fail "The metadata of $package@$version could not be compared. A retry is safe."
 }

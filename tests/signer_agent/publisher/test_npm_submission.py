@@ -116,15 +116,19 @@ def test_a_forged_upload_that_a_scan_hid_is_not_delivered(registry: ScanningRegi
     expect(look(tarball), GAVE_UP, "evil")
 
 
-def test_a_download_address_cannot_make_the_publisher_clone_a_repository(
-    registry: ScanningRegistry, tarball: Path
+@pytest.mark.parametrize(
+    "template", ["git+{other}/evil.git", "{other}/widget.tgz", "https://{host}/widget.tgz"]
+)
+def test_a_tarball_at_another_origin_is_refused_without_a_download(
+    registry: ScanningRegistry, tarball: Path, template: str
 ) -> None:
-    with scanning_registry("repository", lambda: 0) as git_server:
-        forged = {"name": NAME, "version": "1.0.0", "dist": {"tarball": f"git+{git_server.url}/evil.git"}}
+    with scanning_registry(NAME, lambda: 0) as other:
+        url = template.format(other=other.url, host=registry.url.removeprefix("http://"))
+        forged = {"name": NAME, "version": "1.0.0", "dist": {"tarball": url}}
         registry.respond("PUT", f"/{NAME}", "", {"versions": {"1.0.0": forged}})
-        expect(deliver(tarball), 1, "could not download")
+        expect(deliver(tarball), REFUSED, "does not have the scheme, host, and port")
 
-    assert git_server.requests == []
+    assert other.requests == []
 
 
 def test_a_staged_tarball_cannot_choose_where_it_is_saved(
