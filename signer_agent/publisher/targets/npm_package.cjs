@@ -8,7 +8,7 @@
 // its own options, such as a proxy, from the tarball. Here, the manifest depends only on the tarball's bytes,
 // and the options depend only on the operator.
 //
-// A download is a single GET request, and the caller names the file. With `npm pack` or `npm stage download`, the
+// A download only saves an HTTP response, and the caller names the file. With `npm pack` or `npm stage download`, the
 // registry could choose the file's path, and could make `npm pack` clone a Git repository and run its scripts.
 const fs = require("node:fs")
 const path = require("node:path").posix
