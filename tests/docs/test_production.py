@@ -120,7 +120,7 @@ def test_the_team_of_seven_rehearses_a_release_a_revocation_and_an_audit(team: P
     guide.run("frank", "quorumseal policy show")
     for file in team.computer("frank").glob("trust*.json"):
         shutil.copy(file, team.computer("user"))
-    for command in "pip download", "cp ../coordinator", "quorumseal verify":
+    for command in "pip download", "cp ../coordinator", "quorumseal verify download/":
         guide.run("user", command)
 
     guide.run("alice", "quorumseal revoke")
@@ -133,9 +133,10 @@ def test_the_team_of_seven_rehearses_a_release_a_revocation_and_an_audit(team: P
         return team.run("user", verify, exit_code=None).code == "release.revoked"
 
     eventually(is_refused, "the status file with the revocation")
-    guide.run("user", "quorumseal verify", exit_code=4)
+    guide.run("user", "quorumseal verify download/", exit_code=4)
 
     guide.run("coordinator", "quorumseal coordinator backup")
     guide.run("erin", "quorumseal audit check", exit_code=3)
     assert "widget" in (team.computer("erin") / "report.html").read_text()
-    guide.check_all_ran("quorumseal coordinator run", "quorumseal join")  # Both ran during the setup.
+    # The first two ran during the setup. test_production_servers.py runs the third, which is for npm.
+    guide.check_all_ran("quorumseal coordinator run", "quorumseal join", "quorumseal verify acme-widget")
