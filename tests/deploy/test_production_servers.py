@@ -268,7 +268,7 @@ def wait_for_tarball(signers: Signers, version: str) -> None:
 
 
 def download_and_verify_tarball(version: str) -> str:
-    """Return a script that follows step 11 in an empty directory, so that only the download can verify."""
+    """Return a script that runs the production guide's commands for an npm user in an empty directory."""
     variables = f"PATH=/opt/client/bin:$PATH SSL_CERT_FILE={OFFSITE}/root.crt"
     commands = localize(block(PRODUCTION, "verify acme-widget")).replace("1.0.0", version)
     return f"cd $(mktemp -d); export {variables}; {commands}"

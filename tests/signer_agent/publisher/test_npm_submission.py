@@ -25,7 +25,10 @@ from tests.signer_agent.publisher.scanning_registry import ScanningRegistry, ans
 pytestmark = pytest.mark.slow
 NAME = "@acme/widget"
 SCAN_SECONDS = 55 * 60
-ABSENT, GAVE_UP, SUBMITTED, AWAITS_PERSON = 66, 67, 75, 76
+ABSENT = 66
+GAVE_UP = 67
+SUBMITTED = 75
+AWAITS_PERSON = 76
 
 
 @pytest.fixture
