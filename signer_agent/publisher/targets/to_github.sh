@@ -61,8 +61,9 @@ read_state() { # Sets $state to absent, draft, public, or immutable. An immutabl
 
 is_public() { [[ $state = public || $state = immutable ]]; }
 
-read_asset_names() { # Sets $asset_names to the names of the release's files, one on each line.
-    asset_names=$(gh release view "$TAG" --json assets --jq '.assets[].name') || fail_to "list the files of $TAG"
+read_asset_names() { # Sets $asset_names to the names of the release's files, as one JSON string on each line.
+    asset_names=$(gh release view "$TAG" --json assets --jq '.assets[].name | @json') ||
+        fail_to "list the files of $TAG"
 }
 
 read_tag() { # Sets $tagged_commit.
@@ -71,16 +72,36 @@ read_tag() { # Sets $tagged_commit.
     [[ $tagged_commit =~ ^[0-9a-f]{40}$ ]] || fail_to "read a commit ID from the tag $TAG"
 }
 
-compare() { # DIFF-OPTION...: Sets $differences to the ways in which the files and the tag are not the approved ones.
+# Before version 2.102, gh obeys "../" in an asset's name, so a hostile server could write any file. gh therefore
+# gets the exact names of approved files, which collect_files has checked, and downloads nothing else.
+download_assets() { # Fills $served, and sets $unexpected to a line for each asset that has another name.
+    local quoted name patterns=()
+    unexpected=
     rm -rf "$served"
     mkdir "$served"
     read_asset_names
-    if [ -n "$asset_names" ]; then
-        gh release download "$TAG" --dir "$served" || fail_to "download the files of $TAG"
+    [ -n "$asset_names" ] || return 0
+
+    while read -r quoted; do
+        name=${quoted:1:-1}
+        if [[ $name != */* && -L $approved/$name ]]; then
+            patterns+=(--pattern "$name")
+        else
+            unexpected+="Only in served: $quoted"$'\n'
+        fi
+    done <<<"$asset_names"
+
+    if [ ${#patterns[@]} -gt 0 ]; then
+        gh release download "$TAG" --dir "$served" "${patterns[@]}" || fail_to "download the files of $TAG"
     fi
+}
+
+compare() { # DIFF-OPTION...: Sets $differences to the ways in which the files and the tag are not the approved ones.
+    download_assets
     read_tag
     differences=$(
         [ "$tagged_commit" = "$approved_commit" ] || echo "The tag names the commit $tagged_commit"
+        printf %s "$unexpected"
         diff -q "$@" "$approved" "$served" || [ $? = 1 ]
     )
     differences=${differences//"$scratch/"/}
@@ -176,7 +197,7 @@ delete_release() {
     read_state
     if is_public; then
         read_asset_names
-        grep -qxF -- "$bundle" <<<"$asset_names" ||
+        grep -qxF -- "\"$bundle\"" <<<"$asset_names" ||
             awaits_person "$GH_REPO still serves $TAG. That release has no bundle, so someone else created or" \
                 "changed it. Check it, and delete it at GitHub."
     fi

@@ -15,7 +15,7 @@ from itertools import count
 from pathlib import Path
 from threading import Lock
 from typing import Any, Final
-from urllib.parse import parse_qs, parse_qsl, unquote, urlsplit
+from urllib.parse import parse_qs, parse_qsl, quote, unquote, urlsplit
 
 import pytest
 
@@ -107,8 +107,8 @@ class FakeGitHub:
             case "DELETE", []:
                 del self.releases[number]
                 return 204, b""
-            case "GET", ["assets", name]:
-                return 200, release.files[name]
+            case "GET", ["assets", *parts]:  # A hostile asset's name can contain slashes.
+                return 200, release.files["/".join(parts)]
             case "POST", ["assets", name] if is_mutable and name not in release.files:
                 release.files[name] = body
                 return 201, {"name": name}
@@ -130,7 +130,10 @@ class FakeGitHub:
 
 def _describe(release: Release) -> dict[str, Any]:
     url = release.fields["url"]
-    assets = [{"name": name, "state": "uploaded", "url": f"{url}/assets/{name}"} for name in release.files]
+    assets = [
+        {"name": name, "state": "uploaded", "url": f"{url}/assets/{quote(name, safe='@')}"}
+        for name in release.files
+    ]
     return release.fields | {"assets": assets}
 
 

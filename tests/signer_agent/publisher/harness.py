@@ -33,6 +33,14 @@ def require(program: str) -> str:
     return shutil.which(program) or pytest.skip(f"delivery to npm, for lack of {program}")
 
 
+def path_with_old(program: str, directory: Path) -> str:
+    """Return a ``PATH`` on which ``program`` is the version that ``.ci/run`` installs as ``old-PROGRAM``."""
+    old = shutil.which(f"old-{program}") or pytest.skip(f"an outdated {program}, for lack of old-{program}")
+    (directory / "old").mkdir()
+    (directory / "old" / program).symlink_to(old)
+    return f"{directory / 'old'}:{os.environ['PATH']}"
+
+
 def run_program(home: Path, *words: str | Path, **variables: str) -> CommandResult:
     """Run a program in a home directory, without this computer's registry and proxy settings."""
     path = f"{PROGRAMS}:{os.environ['PATH']}"

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the GitHub target with the real ``gh``, against an imitation of GitHub."""
 
+import json
 import os
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,7 +13,7 @@ import pytest
 
 from tests.harness.process_org import CommandResult
 from tests.signer_agent.publisher.fake_github import COMMIT, REPOSITORY, FakeGitHub, running_github
-from tests.signer_agent.publisher.harness import PASSWORD, REFUSED, run_target
+from tests.signer_agent.publisher.harness import PASSWORD, REFUSED, path_with_old, run_program, run_target
 
 pytestmark = pytest.mark.slow
 
@@ -150,7 +152,7 @@ def test_a_draft_that_serves_other_bytes_is_not_published(
     assert github.public_files() is None
 
 
-@pytest.mark.parametrize(("drafts", "cause"), [(1, "Only in served: setup.exe"), (2, "Several releases")])
+@pytest.mark.parametrize(("drafts", "cause"), [(1, 'Only in served: "setup.exe"'), (2, "Several releases")])
 def test_a_thiefs_draft_is_not_published(target: Target, github: FakeGitHub, drafts: int, cause: str) -> None:
     for _ in range(drafts):
         github.add({"setup.exe": b"evil"}, draft=True)
@@ -261,3 +263,67 @@ def test_a_malformed_commit_id_is_not_printed(target: Target, github: FakeGitHub
     result = target.deliver()
     check_result(result, 1, "could not read a commit ID")
     assert "All is well" not in result.text
+
+
+@pytest.fixture
+def vulnerable_gh(tmp_path: Path, github: FakeGitHub) -> dict[str, str]:
+    """Return the environment for an old ``gh``, after checking that it obeys ``../`` in an asset's name."""
+    variables = github.environment | {"PATH": path_with_old("gh", tmp_path), "GH_TOKEN": PASSWORD}
+    github.add({"../control": b"evil"})
+    run_program(tmp_path, "gh", "release", "download", "v1.0.0", "-R", REPOSITORY, "-D", "down", **variables)
+    assert (tmp_path / "control").read_bytes() == b"evil"
+    github.releases.clear()
+    return variables
+
+
+@pytest.mark.parametrize(("draft", "exit_code"), [(False, REFUSED), (True, 1)])
+def test_an_asset_with_a_path_in_its_name_is_reported_and_not_written(
+    target: Target, github: FakeGitHub, vulnerable_gh: dict[str, str], draft: bool, exit_code: int
+) -> None:
+    github.add(DELIVERED | {"../../escaped": b"evil"}, draft=draft)
+
+    result = target.deliver(TMPDIR=str(target.home), **vulnerable_gh)
+
+    assert not (target.home / "escaped").exists()
+    check_result(result, exit_code, 'Only in served: "../../escaped"')
+
+
+def test_an_asset_that_appears_only_for_the_download_is_not_written(
+    target: Target, github: FakeGitHub, vulnerable_gh: dict[str, str]
+) -> None:
+    release = github.add(DELIVERED)
+    lookups = []
+
+    def add_after_listing(request: str) -> None:
+        if "/releases/tags/" in request:
+            lookups.append(request)
+        if len(lookups) > 1:
+            release.files["../../escaped"] = b"evil"
+
+    github.intercept = add_after_listing
+    target.deliver(TMPDIR=str(target.home), **vulnerable_gh)
+
+    assert "../../escaped" in release.files
+    assert not (target.home / "escaped").exists()
+
+
+def test_the_guides_download_writes_only_the_named_files(
+    tmp_path: Path, github: FakeGitHub, vulnerable_gh: dict[str, str]
+) -> None:
+    guide = (Path(__file__).parents[3] / "docs/how-to/github-releases.md").read_text()
+    (command,) = re.findall(r"\n(gh release download .*?)\nquorumseal verify", guide, re.DOTALL)
+    wanted = {"widget_1.0.0_linux_amd64.tar.gz": b"widget", BUNDLE: b"the bundle"}
+    github.add(wanted | {"../escaped": b"evil"})
+
+    check_result(run_program(tmp_path, "sh", "-c", command, **vulnerable_gh), 0)
+
+    assert not (tmp_path / "escaped").exists()
+    assert {file.name: file.read_bytes() for file in (tmp_path / "widget").iterdir()} == wanted
+
+
+@pytest.mark.parametrize("name", ["", "..", "*", "./widget.tar.gz", f"widget.tar.gz\n{BUNDLE}"])
+def test_an_asset_with_a_deceptive_name_is_reported_on_one_line(
+    target: Target, github: FakeGitHub, name: str
+) -> None:
+    github.add(DELIVERED | {name: b"evil"})
+    check_result(target.deliver(), REFUSED, f"Only in served: {json.dumps(name)}")
