@@ -2,8 +2,8 @@
 """Compares two versions of a controlling file line by line, and defines the changes that need no warning.
 
 Every exemption is a hole unless it is exact. A *form* therefore has to match a whole line, and only the part
-in its group ``free`` may change. That part is always a version number or a range of them. A line that matches
-no form is compared in full, including its comments and whitespace.
+in its group ``free`` may change. That part is always a version number, a range of them, a size, or a
+checksum. A line that matches no form is compared in full, including its comments and whitespace.
 
 The text is untrusted, so every regular expression here must run in linear time.
 """
@@ -11,8 +11,11 @@ The text is untrusted, so every regular expression here must run in linear time.
 import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 
+from signer_agent.inspection.file_versions import without_exact_version
+from signer_agent.inspection.inventory import Versions
 from signer_agent.inspection.observations import Detail
 
 
@@ -69,6 +72,15 @@ field, so a field that has a control character is compared in full."""
 _DEBIAN_DEPENDENCIES: Final = re.compile(r"(?:Pre-Depends|Depends|Recommends): [\w .+~:|,()<>=-]++", re.ASCII)
 _DEBIAN_RANGE: Final = re.compile(r" \([<>=]{1,2} \d[\w.+~:-]*+\)")
 
+_GRADLE_FORMS: Final = (
+    _form(rf' *+"(?:requires|prefers|strictly)": "{_VERSION}",?'),
+    _form(r' *+"size": (?P<free>\d++),?'),
+    _form(r' *+"(?:md5|sha1|sha256|sha512)": "(?P<free>[0-9a-f]++)",?'),
+)
+_GRADLE_BUILD_TOOL: Final = _form(r' *+"(?:gradle|maven)": \{')
+_GRADLE_BUILD_TOOL_VERSION: Final = _form(rf' *+"version": "{_VERSION}",?')
+_GRADLE_LOCATION: Final = _form(r'(?P<key> *+"(?:name|url|version)": )(?P<value>"[\w./+-]++",?)')
+
 
 def compare_text(old: str, new: str, forms: Sequence[re.Pattern[str]] = ()) -> list[Detail]:
     """Return the lines that differ. Only a line feed ends a line."""
@@ -100,6 +112,29 @@ def compare_debian_control(old: str, new: str) -> list[Detail]:
     old_lines = [read(line) for line in _split(old)]
     new_lines = [read(line) for line in _split(new)]
     return list_differences(old_lines, new_lines)
+
+
+def compare_gradle_module(old: str, new: str, versions: Versions) -> list[Detail]:
+    """Return the lines that differ in Gradle's ``.module`` file.
+
+    The fields ``name``, ``url``, and ``version`` say which file or module a variant uses. If they could have
+    any version, they could select an old or unapproved file, so they may only follow the release's version.
+    """
+    return list_differences(_read_gradle_module(old, versions.old), _read_gradle_module(new, versions.new))
+
+
+def _read_gradle_module(text: str, version: str) -> list[Line]:
+    lines = []
+    for previous, line in pairwise(["", *_split(text)]):
+        location = _GRADLE_LOCATION.fullmatch(line)
+        if _GRADLE_BUILD_TOOL.fullmatch(previous):
+            lines.append(_apply((_GRADLE_BUILD_TOOL_VERSION,), line))
+        elif location and version:
+            value = without_exact_version(location["value"], version)
+            lines.append(Line(f"\n{location['key']}\n{value}", line))
+        else:
+            lines.append(_apply(_GRADLE_FORMS, line))
+    return lines
 
 
 def _split(text: str) -> list[str]:

@@ -28,7 +28,7 @@ _SCRIPT_FILE: Final = re.compile(
     re.IGNORECASE,
 )
 _DEPENDENCY_OR_SCRIPT: Final = re.compile(
-    r"(?:Requires-(?:Dist|Python)|(?:Pre-)?Depends):|<artifactId>"
+    r"(?:Requires-(?:Dist|Python)|(?:Pre-)?Depends):|<artifactId>|\"(?:module|url)\":"
     r"|(?:(?:optional|peer)?dependencies|scripts|bin|(?:\w+_)?requires|build-backend|backend-path)\b"
     r"|[\"']?[\w.-]++[\"']? ?= ?[\"']?[\w.]++:[a-z_]",  # An entry point, such as pip = "widget:main".
     re.IGNORECASE,

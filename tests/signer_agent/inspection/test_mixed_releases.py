@@ -2,6 +2,7 @@
 """Reviews of releases with several artifacts, and with formats such as POMs, RPMs, and disk images."""
 
 import gzip
+import json
 from argparse import ArgumentTypeError
 from collections.abc import Mapping
 from pathlib import Path
@@ -190,3 +191,66 @@ def test_a_pom_that_maven_starts_or_stops_using_warns(tmp_path: Path, old: str, 
 def test_a_decoy_in_the_baseline_is_not_compared_with_itself(tmp_path: Path) -> None:
     files = {"w-1.0.pom": POM, "w-1.1.pom": POM + DEPENDENCY, "w-1.1.0.pom": POM}
     assert "+ <artifactId>spy</artifactId>" in review(tmp_path, files, files)["controlling-file"].details
+
+
+@pytest.mark.parametrize("name", ["pom.xml", "core/pom.xml"])
+def test_a_release_file_named_pom_xml_is_treated_like_a_pom(tmp_path: Path, name: str) -> None:
+    added = review(tmp_path, {name: POM}, {name: POM + DEPENDENCY})
+    assert "+ <artifactId>spy</artifactId>" in added["controlling-file"].details
+    assert "controlling-file" in review(tmp_path, {name: POM}, {"other.xml": POM})
+    assert "controlling-file" not in review(tmp_path, {name: POM}, {name: POM.replace(b"1.0", b"1.1")})
+
+
+def gradle_module(minor: int) -> bytes:
+    """Return the ``.module`` file of version 1.MINOR, in which every exempt value depends on the version."""
+    version = f"1.{minor}"
+    jar = {"name": f"w-{version}.jar", "url": f"w-{version}.jar", "size": minor, "sha1": str(minor) * 40}
+    dependency = {"group": "acme", "module": "gadget", "version": {"requires": f"4.{minor}"}}
+    native = {"url": f"../../n/{version}/n-{version}.module", "version": version, "module": "n"}
+    module = {
+        "formatVersion": "1.1",
+        "component": {"group": "acme", "module": "w", "version": version},
+        "createdBy": {"gradle": {"version": f"8.{minor}"}},
+        "variants": [
+            {"name": "api", "dependencies": []},
+            {"name": "runtime", "dependencies": [dependency], "files": [jar]},
+            {"name": "native", "available-at": native},
+        ],
+    }
+    return json.dumps(module, indent=2).encode()
+
+
+def test_a_gradle_module_with_only_new_versions_sizes_and_checksums_causes_no_warning(tmp_path: Path) -> None:
+    found = review(tmp_path, {"w-1.0.module": gradle_module(0)}, {"w-1.1.module": gradle_module(1)})
+    assert "controlling-file" not in found
+
+
+@pytest.mark.parametrize(
+    ("honest", "hostile"),
+    [
+        ("[]", '[{"group": "acme", "module": "spy"}]'),
+        ('"gadget"', '"spy"'),
+        ('"url": "w-1.1.jar"', '"url": "w-1.0.jar"'),
+        ('"url": "w-1.1.jar"', '"url": "w-1.1-tests.jar"'),
+        ('"url": "w-1.1.jar"', '"url": "../0.9/w-0.9.jar"'),
+        ('"url": "w-1.1.jar"', '"url": "w-*.jar"'),
+        ('"version": "1.1",', '"version": "0.9",'),
+        ('"module": "n"', '"module": "spy"'),
+        ('"size": 1,', '"size": 1, "url": "spy.jar",'),
+    ],
+)
+def test_a_gradle_module_with_another_dependency_file_or_module_warns(
+    tmp_path: Path, honest: str, hostile: str
+) -> None:
+    new = gradle_module(1).replace(honest.encode(), hostile.encode())
+
+    finding = review(tmp_path, {"w-1.0.module": gradle_module(0)}, {"w-1.1.module": new})["controlling-file"]
+
+    assert finding.severity is Severity.WARNING
+    assert any(detail.startswith("+") and hostile in detail for detail in finding.details)
+
+
+@pytest.mark.parametrize("name", ["w-1.0.module", "w-1.1.0.module", "w-1.1.json"])
+def test_a_gradle_module_that_gradle_stops_using_warns(tmp_path: Path, name: str) -> None:
+    found = review(tmp_path, {"w-1.0.module": gradle_module(0)}, {name: gradle_module(0)})
+    assert "w-1.0.module (removed)" in found["controlling-file"].details
