@@ -55,6 +55,10 @@ def _is_initial_setup(agent: Agent) -> bool:
 
     An air-gapped initial signer has to transfer their keys and signature before the log exists.
     """
+    # Before the user has confirmed a log, only the saved server may fill the replica. Otherwise, she could
+    # confirm the real log from a transfer file, and keep the server of a false invitation (ADR 74).
+    if agent.is_air_gapped:
+        return False
     return agent.home.read_trust() is None and agent.read_unconfirmed() is None
 
 

@@ -17,7 +17,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.rpc.transport import COMMAND_SECONDS, CoordinatorTimeBudget
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.system.files import read_bytes, remove_file, replace_file, write_private_file
+from quorumseal.system.files import on_os_error, read_bytes, remove_file, replace_file, write_private_file
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -74,7 +74,10 @@ def prepare_home(
     is_air_gapped: bool,
     yes: bool,
 ) -> ChosenKey | None:
-    """Create the keys and settings in an agent home directory that trusts no organization yet.
+    """Create the keys and settings in an agent home directory that lacks its settings or its trust file.
+
+    A member who has lost one of those files keeps her replica. The invitation's server is not saved for her,
+    because it must first serve that log.
 
     Returns:
         The signing key, if this call selected or created one.
@@ -89,9 +92,6 @@ def prepare_home(
     needs_first_key = False
     if is_new_server and not (earlier and earlier.key):
         needs_first_key = is_air_gapped or _fetch_needs_signing_key(invitation, server)
-    if is_new_server:
-        for file in home.directory.glob(_REPLICA_FILES):
-            remove_file(str(file))
 
     settings = earlier or AgentSettings(
         name=invitation.name,
@@ -112,9 +112,21 @@ def prepare_home(
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
 
-    pinned = save_certificate(home.directory, server.certificate)
-    home.write_settings(replace(settings, coordinator=invitation.address, certificate=pinned))
+    if is_new_server and not home.has_ever_trusted:
+        _move_replica_aside(home)
+        pinned = save_certificate(home.directory, server.certificate)
+        settings = replace(settings, coordinator=invitation.address, certificate=pinned)
+    home.write_settings(settings)
     return chosen
+
+
+def _move_replica_aside(home: AgentHome) -> None:
+    aside = Path(find_unused_path(str(home.directory / "unconfirmed")))
+    problem = f"Cannot move the unconfirmed log to {shell_quote(str(aside))}"
+    with on_os_error(problem, "Specify another directory with --home.", code="usage.home"):
+        for file in list(home.directory.glob(_REPLICA_FILES)):
+            aside.mkdir(mode=0o700, exist_ok=True)
+            file.rename(aside / file.name)
 
 
 @contextmanager

@@ -6,7 +6,9 @@ from the state that is saved in the agent home directory. These are its cases:
 
 1. The directory trusts no organization yet. The command creates and enrolls the keys, and pins the root of
    trust that the user confirms. There may be no log yet, so it saves the invitation's server at once,
-   and discards any unconfirmed log that came from another server. With transfer files, it saves no server.
+   and sets aside any unconfirmed log that came from another server. With transfer files, it saves no server.
+   A member who has lost her settings or her trust file repeats this case. She keeps her log, and the
+   invitation's server is saved only after it has served that log.
 2. A member has no invitation. At the saved server, the command follows a recovery, if there is one.
 3. A member has an invitation. At the invitation's server, the command follows a recovery, enrolls the keys if
    the policy does not list the agent, and checks the log. It then saves that server, and has an administrator
@@ -151,22 +153,23 @@ def run(options: Options) -> int:
         at_saved_server = stack.enter_context(
             open_agent(options, waits_seconds=0 if options.no_wait else inf)
         )
+        # Only an administrator's invitation has a code and replaces keys. The operator's invitation must
+        # also work for a blocked administrator.
+        if sent is not None and not is_first_time:
+            check_keys_usable(at_saved_server, KeyOptions.of(options).source)
+
+        agent = at_saved_server
+        if invitation is not None and home.has_ever_trusted and not is_air_gapped:
+            agent = stack.enter_context(open_agent_at(home, invitation))
         if chosen and chosen.made:
-            at_saved_server.cache_unlocked_key(chosen.source, chosen.made)
+            agent.cache_unlocked_key(chosen.source, chosen.made)
 
         if is_first_time:
-            agent = at_saved_server
             exit_code = _join_first_time(agent, screen, options, invitation, sent)
             lock.close()
         elif invitation is None:
-            agent = at_saved_server
             exit_code = _join_without_invitation(agent, screen, options)
         else:
-            # Only an administrator's invitation has a code and replaces keys. The operator's invitation must
-            # also work for a blocked administrator.
-            if sent is not None:
-                check_keys_usable(at_saved_server, KeyOptions.of(options).source)
-            agent = at_saved_server if is_air_gapped else stack.enter_context(open_agent_at(home, invitation))
             exit_code = _join_again(agent, screen, options, invitation, sent)
         if exit_code is not None:
             return exit_code
@@ -194,6 +197,10 @@ def _join_first_time(
     """Enroll the keys and pin the root of trust. Return an exit code if the setup is still waiting."""
     if invitation is not None and not is_enrolled_by(agent.home, invitation):
         enroll(agent, invitation)
+    if agent.has_unsaved_server:
+        check_new_server(agent)
+        save_settings(agent, screen)
+    if invitation is not None:  # Until this is recorded, a refusal restores the directory.
         record_enrollment(agent, invitation)
 
     code = options.code

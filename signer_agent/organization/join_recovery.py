@@ -138,7 +138,7 @@ def reading_whole_log(agent: Agent) -> Iterator[Replica]:
         closing(ReplicaDatabase(AgentHome(Path(directory), option=agent.home.option))) as database,
     ):
         restored = Replica(database)
-        pinned = agent.require_trust().root
+        pinned = agent.home.find_trusted_root()
         expected = PinnedOrganization(organization=agent.settings.organization, pinned=pinned)
         read_log(restored, agent.transport, expected, 0, agent.time_budget)
         yield restored

@@ -294,3 +294,52 @@ def test_a_moved_coordinator_learns_from_a_refused_join_that_it_has_lost_entries
     assert refusal.code == "log.behind"
     assert saved_address(team) == team.address
     assert "log.rolled_back" in team.run(OPERATOR, "coordinator run --check --json", exit_code=None).text
+
+
+def test_fetch_does_not_lend_the_real_log_to_a_false_server(team: ProcessOrg) -> None:
+    line = team.create_organization().invite("add dave security")
+    team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3)
+    export = team.carry_log("alice", "dave")
+
+    with EchoServer().running() as echo:
+        team.run("dave", f"join {echo.invite('dave')} --no-wait")
+        refusal = team.run("dave", f"fetch --log copy.transfer --from {export}", exit_code=3)
+        for _ in range(2):  # The first attempt would give the server the checkpoint to repeat.
+            team.run("dave", f"join {team.code_option()} --yes --no-wait", exit_code=None)
+
+    assert home_of(team, "dave").read_trust() is None
+    assert refusal.code == "home.unconfirmed"
+    assert (home_of(team, "dave").directory / "unconfirmed/replica.sqlite").exists()
+
+
+@pytest.mark.parametrize("lost", ["agent.toml", "agent-trust.json"])
+def test_a_false_invitation_changes_nothing_for_a_member_who_has_lost_a_file(
+    team: ProcessOrg, lost: str
+) -> None:
+    directory = home_of(team.create_organization()).directory
+    team.run("carol", "list")
+    (directory / lost).unlink()
+
+    def read_files() -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+    before = read_files()
+    with EchoServer().running() as echo:
+        refusal = team.run("carol", f"join {echo.invite('carol')} --no-wait", exit_code=None)
+
+    assert read_files() == before
+    assert refusal.code_and_cause == "join.mismatch log"
+
+
+@pytest.mark.parametrize("lost", ["agent.toml", "agent-trust.json"])
+def test_a_member_who_has_lost_a_file_can_join_a_moved_coordinator(team: ProcessOrg, lost: str) -> None:
+    team.create_organization().stop()
+    address = free_address()
+    serve_with_edit(team, team.address, address)
+    team.run("alice", f"join {invite_again(team, 'alice')}")
+    (home_of(team).directory / lost).unlink()
+
+    team.run("carol", f"join {team.invite('reset carol')} --no-passphrase --yes {team.code_option()}")
+
+    assert saved_address(team) == address
+    team.run("carol", f"request widget@1.0 {team.build('1.0')} --yes")
