@@ -6,6 +6,7 @@ could be used for server-side request forgery (SSRF). To prevent that, a private
 if the URL matches a prefix in the signer's own ``registries`` setting.
 """
 
+import re
 from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address
 from typing import Final
@@ -16,13 +17,15 @@ from quorumseal.system.http_client import HttpRequestError
 _NAT64: Final = IPv6Network("64:ff9b::/96")
 _INTERNET6: Final = IPv6Network("2000::/3")
 """The global IPv6 range. Python's ``is_global`` also accepts obsolete private forms such as ``fec0::1``."""
+_HOST: Final = r"(?:[A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])"
+_WITH_DEFAULT_PORT: Final = re.compile(rf"\A(?:(https://{_HOST}):443|(http://{_HOST}):80)/")
 
 
 def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
     """Return whether a URL is under one of the prefixes that the signer has configured.
 
     A prefix matches only whole host names and path segments. A URL that could escape the prefix by path
-    traversal never matches.
+    traversal never matches. Both are compared as text, except that either may spell out the default port.
     """
     path = url
     while (decoded := unquote(path)) != path:  # Some servers decode a URL more than once.
@@ -31,7 +34,13 @@ def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
     # URL parsers remove tabs, so two dots with a tab between them would later become "..".
     if ".." in path or "\\" in path or not url.isprintable():
         return False
-    return any(f"{url}/".startswith(prefix.rstrip("/") + "/") for prefix in prefixes)
+
+    directories = tuple(_without_default_port(prefix.rstrip("/") + "/") for prefix in prefixes)
+    return _without_default_port(f"{url}/").startswith(directories)
+
+
+def _without_default_port(url: str) -> str:
+    return _WITH_DEFAULT_PORT.sub(r"\1\2/", url)
 
 
 def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> None:

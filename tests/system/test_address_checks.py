@@ -22,6 +22,7 @@ OK = b"HTTP/1.1 200 OK\r\n\r\n"
     [
         ("https://elsewhere.example/a", "93.184.216.34"),
         ("https://mirror.acme.example/widget/a", "10.0.0.1"),
+        ("https://mirror.acme.example:443/widget/a", "10.0.0.1"),
         ("http://localhost:8000/a", "::1"),
     ],
 )

@@ -83,6 +83,8 @@ find_staged() { # Sets $id to the ID under which this version is staged, or to n
 notice="This release was revoked. Do not install it."
 is_deprecated() { [ "$(npm view "$package@$version" deprecated 2>/dev/null)" = "$notice" ]; }
 
+registry_advice='If every release fails like this, read "Private registries" in docs/how-to/publish-targets.md.'
+
 compare() { # Prints how the published version, which is in $served, differs from the approved one.
     if [ ! -e "$served" ]; then
         echo "  The tarball's URL does not have the scheme, host, and port of $registry."
@@ -149,7 +151,8 @@ report_upload() { # Exits with what has become of an upload. It changes nothing.
         differences=$(compare)
         [ -z "$differences" ] || give_up "The registry serves $package@$version, but not as it was approved:
 $differences
-Treat the target's credentials as stolen. Remove that version from the registry, and release a new one."
+Treat the target's credentials as stolen. Remove that version from the registry, and release a new one.
+$registry_advice"
         report_delivery
     fi
     [ -z "$stage" ] || report_stage give_up
@@ -196,7 +199,8 @@ publish() {
     # than the first attempt does.
     if fetch_published; then
         differences=$(compare)
-        [ -z "$differences" ] || refuse_existing "The registry already has $package@$version" "$differences"
+        [ -z "$differences" ] || refuse_existing "The registry already has $package@$version" "$differences
+$registry_advice"
         if is_deprecated; then # The version was withdrawn, and a quorum has since lifted its revocation.
             { npm dist-tag add "$package@$version" "$(npm_tag)" && npm deprecate "$package@$version" ""; } ||
                 fail "npm could not undo the withdrawal of $package@$version. A retry is safe."

@@ -15,12 +15,14 @@ from tests.signer_agent.inspection.archives import entry, tgz
 pytestmark = pytest.mark.slow
 
 
-def compare_an_honest_package() -> str:
+def compare_an_honest_package(
+    origin: str = "https://npm.acme.example", registry: str = "https://npm.acme.example/"
+) -> str:
     manifest = {"name": "widget", "version": "1.0.0"}
     tarball = tgz(entry("package/package.json", json.dumps(manifest)))
-    dist = {"tarball": "https://npm.acme.example/widget/-/widget.tgz", "integrity": integrity_of(tarball)}
+    dist = {"tarball": f"{origin}/widget/-/widget.tgz", "integrity": integrity_of(tarball)}
     document = json.dumps({"versions": {"1.0.0": {**manifest, "dist": dist}}}).encode()
-    item = next(read_packument(document, "https://npm.acme.example/"))
+    item = next(read_packument(document, registry))
     return find_difference(item, tarball)
 
 
@@ -55,3 +57,24 @@ def test_a_subverted_parser_cannot_open_files(tmp_path: Path, monkeypatch: pytes
         compare_an_honest_package()
 
     assert not marker.exists()
+
+
+def test_the_default_port_of_a_tarball_or_a_registry_is_no_difference() -> None:
+    assert compare_an_honest_package(origin="https://npm.acme.example:443") == ""
+    assert compare_an_honest_package(registry="https://npm.acme.example:443") == ""
+
+
+@pytest.mark.parametrize(
+    "origin",
+    [
+        "http://npm.acme.example:443",
+        "http://npm.acme.example:80",
+        "https://npm.acme.example:80",
+        "https://npm.acme.example:4430",
+        "https://npm.acme.example:443@evil.example",
+        "https://npm.acme:443.example",
+        "https://evil.example:443",
+    ],
+)
+def test_a_tarball_at_another_scheme_host_or_port_is_a_difference(origin: str) -> None:
+    assert "download host" in compare_an_honest_package(origin)

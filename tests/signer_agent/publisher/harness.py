@@ -185,7 +185,7 @@ class NpmRegistry:
         with build_opener(ProxyHandler({})).open(request) as response:
             return bytes(response.read())
 
-    def upload(self, manifest: Mapping[str, Any], tarball: bytes, **dist: str) -> None:
+    def upload(self, manifest: Mapping[str, Any], tarball: bytes, /, **dist: str) -> None:
         """Publish a tarball with any metadata, as everybody who has the token can."""
         name = manifest["name"]
         version = manifest["version"]

@@ -230,3 +230,23 @@ def test_nobody_is_told_to_approve_a_stage_that_a_thief_created(tarball: Path, h
     expect(run_program(tarball.parent, "npm", "stage", "publish", tarball), 0)
     expect(deliver(tarball, "--stage"), REFUSED, "npm stage reject")
     expect(look(tarball, "--stage"), GAVE_UP, "npm stage reject")
+
+
+@pytest.mark.parametrize(
+    ("port", "code", "messages"),
+    [(80, 0, ["approved bytes and metadata"]), (443, GAVE_UP, ["as stolen", '"Private registries"'])],
+)
+def test_a_registry_may_list_only_its_default_port(
+    registry: ScanningRegistry, tarball: Path, port: int, code: int, messages: list[str]
+) -> None:
+    # The registry also acts as a proxy, so that it need not listen on port 80.
+    (tarball.parent / ".npmrc").write_text(f"registry=http://npm.acme.example\nproxy={registry.url}\n")
+    registry.scan_seconds = 0
+    listed = {"tarball": f"http://npm.acme.example:{port}/{NAME}/-/{NAME}-1.0.0.tgz"}
+    manifest = {"name": NAME, "version": "1.0.0"}
+    registry.client.upload(manifest, tarball.read_bytes(), **listed)
+
+    result = look(tarball)
+
+    for message in messages:
+        expect(result, code, message)
