@@ -45,13 +45,24 @@ npm() { "$npm" --workspaces=false "$@"; }
 echo '{}' >"$scratch/package.json"
 script=$(realpath "${0%/*}/npm_package.cjs")
 
-npm_package() { # ACTION ARGUMENT...
+run_node() { # PROGRAM ARGUMENT...: Runs a program that uses Node.js, and explains a crash.
     local code=0
-    (cd "$scratch" && node "$script" "$npm" "$package" "$version" "$@") || code=$?
+    (cd "$scratch" && "$@") || code=$?
     # Under systemd's MemoryDenyWriteExecute, a signal ends Node.js, whose stack trace does not name that setting.
     [ "$code" -le 128 ] || fail "Node.js crashed with exit code $code. If the publisher runs under systemd, follow" \
         '"If you publish to npm" in step 1 of docs/tutorials/production.md.'
     return "$code"
+}
+
+npm_package() { run_node node "$script" "$npm" "$package" "$version" "$@"; } # ACTION ARGUMENT...
+
+check_npm_version() {
+    # An older npm lacks a function that we call, or cannot download a tarball that is behind a redirect.
+    local installed oldest=10.5
+    if [[ -n $stage && $action = publish ]]; then oldest=11.15; fi
+    installed=$(run_node npm --version)
+    printf '%s\n' "$oldest" "$installed" | sort -V -C ||
+        fail "npm $installed is too old for this command, so install npm $oldest or later on the publisher."
 }
 
 served=$scratch/served.tgz
@@ -213,6 +224,7 @@ $registry_advice"
     report_upload
 }
 
+check_npm_version
 if [ "$action" != withdraw ]; then
     [ $# = 2 ] || refuse "npm takes exactly one tarball. Narrow the target's files in the policy."
     tarball=$scratch/package.tgz

@@ -16,6 +16,7 @@ from tests.signer_agent.publisher.harness import (
     NpmRegistry,
     build_tarball,
     create_npm_account,
+    path_with_old,
     run_program,
     run_target,
     running_verdaccio,
@@ -250,3 +251,14 @@ def test_a_registry_may_list_only_its_default_port(
 
     for message in messages:
         expect(result, code, message)
+
+
+@pytest.mark.parametrize(("options", "oldest"), [((), "10.5"), (("--stage",), "11.15")])
+def test_an_old_npm_gets_one_sentence_before_any_request(
+    registry: ScanningRegistry, tarball: Path, options: tuple[str, ...], oldest: str
+) -> None:
+    result = deliver(tarball, *options, PATH=path_with_old("npm", tarball.parent))
+
+    expect(result, 1, f"is too old for this command, so install npm {oldest} or later")
+    assert len(result.err.splitlines()) == 1
+    assert registry.requests == []
