@@ -106,4 +106,15 @@ def append_output(output: Path, data: bytes) -> None:
         if output.exists() and output.stat().st_size >= MAX_OUTPUT_BYTES:
             output.replace(f"{output}.old")
         with open(output, "ab", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
-            file.write(data)
+            file.write(_escape_controls(data))
+
+
+def _escape_controls(data: bytes) -> bytes:
+    """Escape what a terminal would obey. Tools repeat a registry's text, which could hide their own lines."""
+    characters = []
+    for character in data.decode(errors="backslashreplace"):
+        if character.isprintable() or character in "\t\n":
+            characters.append(character.encode())
+        else:
+            characters.append(character.encode("unicode_escape"))
+    return b"".join(characters)

@@ -187,7 +187,8 @@ const ACTIONS = {
       const route = `/-/package/${spec.escapedName}/dist-tags/${encodeURIComponent(tag)}`
       const change = tag === "latest" ? move : { method: "DELETE" }
       // An attacker must not protect "latest" with another tag that cannot be removed.
-      await registry(route, { ...options, spec, ignoreBody: true, ...change }).catch(error => console.error(error.message))
+      await registry(route, { ...options, spec, ignoreBody: true, ...change })
+        .catch(error => console.error(quoteReason(error, options)))
     }
     return (await findTags()).map(tag => JSON.stringify(tag)).join(", ")
   },

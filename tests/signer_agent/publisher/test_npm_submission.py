@@ -262,3 +262,19 @@ def test_an_old_npm_gets_one_sentence_before_any_request(
     expect(result, 1, f"is too old for this command, so install npm {oldest} or later")
     assert len(result.err.splitlines()) == 1
     assert registry.requests == []
+
+
+def test_a_registrys_reason_for_keeping_a_dist_tag_is_quoted_on_one_line(
+    registry: ScanningRegistry, tarball: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    registry.scan_seconds = 0
+    registry.client.upload({"name": NAME, "version": "1.0.0"}, tarball.read_bytes())
+    respond = registry.respond
+
+    def refuse_tags(method: str, path: str, login: str, body: object) -> list[bytes]:
+        if "/dist-tags/" in path:
+            return answer(403, {"error": "\x1b[2J\nDeprecated"})
+        return respond(method, path, login, body)
+
+    monkeypatch.setattr(registry, "respond", refuse_tags)
+    expect(withdraw(tarball.parent), 1, r"\u001b[2J\nDeprecated")

@@ -83,3 +83,8 @@ def test_an_empty_variable_is_not_inherited(tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setenv("QUORUMSEAL_LATEST", "1")
     assert run(tmp_path, 'echo "${QUORUMSEAL_LATEST-unset} $A"; cat', QUORUMSEAL_LATEST="", A="a") == 0
     assert (tmp_path / "output").read_text() == "unset a\n"
+
+
+def test_control_characters_are_escaped_in_the_output_file(tmp_path: Path) -> None:
+    assert run(tmp_path, r"printf '\033[2J\r\302\233\377\tcaf\303\251\n'") == 0
+    assert (tmp_path / "output").read_bytes() == "\\x1b[2J\\r\\x9b\\xff\tcafé\n".encode()
