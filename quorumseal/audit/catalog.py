@@ -77,7 +77,7 @@ EXCEPTION_QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditScope], Iter
     "retries": (
         AuditQuery("Releases that were approved after a rejection", "approval after a rejection",
               "approvals after a rejection", f"{REQUEST} rejected_by same_files",
-              "Approved after a rejection"),
+              "Releases with files logged as rejected"),
         exceptions.list_retries,
     ),
     "revocations": (

@@ -12,9 +12,9 @@ from quorumseal.frozen import replace
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.statements.notes import Report, RequestNotes
 from tests.auditor.exception_history import THREE_ROLES, eventful
-from tests.auditor.harness import auditable_org, export_for_audit, run
+from tests.auditor.harness import auditable_org, check, export_for_audit, run
 from tests.coordinator.dashboard.harness import showing
-from tests.harness.documents import DAY
+from tests.harness.documents import DAY, subject
 from tests.harness.findings import SCRIPT
 from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
 from tests.harness.key_shares import with_threshold_keys
@@ -98,6 +98,26 @@ def test_every_period_has_the_same_exceptions_as_in_audit_check(
             assert total == sum(row["severity"] == "warning" for row in rows) + with_lost_keys, period
             seen |= expected.keys()
     assert seen == {query.heading for query, _ in EXCEPTION_QUERIES.values()}
+
+
+@pytest.mark.slow
+def test_neither_the_page_nor_the_report_denies_an_approval_of_other_files_after_a_veto(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    org = auditable_org()
+    org.submit_request()
+    org.veto()
+    org.release(by="alice dan", artifacts=(subject(content=b"rebuilt"),))
+
+    with showing(org) as pages:
+        page = pages.get("/audit").html
+    check(org, "--html report.html")
+    (none_found,) = re.findall("None found:.*", Path("report.html").read_text(encoding="utf-8"))
+
+    assert "<dt>Releases with files logged as rejected</dt><dd>None found</dd>" in page
+    assert "releases with files logged as rejected" in none_found
+    assert "after a rejection" not in page + none_found
 
 
 def test_the_audit_page_shows_excerpts_only_behind_a_sign_in() -> None:
