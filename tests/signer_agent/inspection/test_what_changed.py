@@ -213,7 +213,7 @@ def test_warnings_are_repeated_exactly_if_the_first_would_be_out_of_view(
 ) -> None:
     stream = StringIO()
     screen = Screen(stream, OutputStyle(width=79))
-    draw_shared_findings(screen, [SharedFinding(finding=warning("a", "Theirs"), signed_by=("bob",))], None)
+    draw_shared_findings(screen, [SharedFinding(finding=warning("a", "Theirs"), signed_by=("bob",))])
     draw_own_findings(screen, [warning("b", "Ours")])
     for _ in range(later_lines):
         screen.line("This is a consequence of the emergency.")
