@@ -245,6 +245,15 @@ def test_a_member_follows_new_certificates_a_renewal_and_a_new_standby(team: Pro
     assert saved_address(team) == f"{standby},{team.address}"
 
 
+def test_the_error_for_an_untrusted_authority_names_ssl_cert_file(team: ProcessOrg) -> None:
+    install_certificate(team.create_organization(), CertificateAuthority().issue("127.0.0.1"))
+
+    refusal = team.run("carol", f"join {invite_again(team)} --no-wait", exit_code=7)
+
+    assert "Nothing was sent. Contact the operator" in refusal.text
+    assert "SSL_CERT_FILE" in refusal.text
+
+
 def test_an_invitation_replaces_a_lost_certificate_file(team: ProcessOrg) -> None:
     (home_of(team.create_organization()).directory / "coordinator.pem").unlink()
 
