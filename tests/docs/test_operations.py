@@ -138,6 +138,21 @@ def test_the_log_key_and_the_address_can_be_changed(team: ProcessOrg) -> None:
     team.run("ada", "doctor")
 
 
+@pytest.mark.skipif(not shutil.which("openssl"), reason="Skipped for lack of openssl.")
+def test_a_member_can_join_with_the_guides_self_signed_certificate(team: ProcessOrg) -> None:
+    guide = Guide("how-to/coordinator-keys.md", team.create_organization())
+    server = team.computer(OPERATOR)
+    guide.run(OPERATOR, "openssl req")
+    for name in ("tls.key", "certificate.pem"):
+        shutil.copy(server / name, server / DIRECTORY)
+
+    invitation = invitation_in(guide.run(OPERATOR, "quorumseal coordinator invite"), "bob")
+    team.run("bob", f"join {invitation}")
+
+    team.run("bob", "fetch --status")
+    wait_until_healthy(team)
+
+
 def test_the_old_trust_file_still_works_after_the_loss_of_the_coordinator(team: ProcessOrg) -> None:
     guide = Guide("how-to/lost-coordinator.md", team.create_organization())
     guide.values["new.acme.example:7443"] = free_address()
