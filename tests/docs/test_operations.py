@@ -81,6 +81,23 @@ def test_a_backup_and_an_export_restore_a_lost_data_directory(team: ProcessOrg) 
     eventually((server / DIRECTORY / "published/widget@1.1.quorumseal.json").exists)
 
 
+def test_a_deleted_bundle_is_published_again(team: ProcessOrg) -> None:
+    guide = Guide("how-to/backup.md#Publish deleted bundles again", team.create_organization())
+    team.release("1.0")
+    published = team.computer(OPERATOR) / DIRECTORY / "published"
+    eventually((published / ".quorumseal-published").exists)
+    bundle = published / "widget@1.0.quorumseal.json"
+    original = bundle.read_bytes()
+    bundle.unlink()
+
+    guide.run(OPERATOR, "rm")
+    team.stop()
+    team.serve()
+
+    eventually(bundle.exists)
+    assert bundle.read_bytes() == original
+
+
 def test_a_rollback_keeps_a_release_that_was_approved_after_the_backup(team: ProcessOrg) -> None:
     guide = Guide("install/upgrade.md", team.create_organization())
     team.stop()
