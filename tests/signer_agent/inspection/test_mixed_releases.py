@@ -84,6 +84,12 @@ def test_a_compressed_file_is_charged_once(monkeypatch: pytest.MonkeyPatch) -> N
     assert inventory.files["disk.img"].size == 3 << 20
 
 
+def test_a_hard_link_that_replaces_a_file_with_another_is_a_duplicate() -> None:
+    archive = tgz(entry("w/a", "1"), entry("w/b", "2"), hard_link("w/a", "w/b"))
+
+    assert read(archive).duplicates == ("a",)
+
+
 def test_a_link_of_a_file_to_itself_is_no_duplicate_and_hides_none() -> None:
     first = entry("w/a", "1")
     second = entry("w/a", "2")
