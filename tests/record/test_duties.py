@@ -178,6 +178,17 @@ def test_an_invalid_replacement_does_not_hide_a_failed_withdrawal() -> None:
     assert org.record().deliveries[0].state == "not-withdrawn"
 
 
+def test_an_invalid_replacement_does_not_hide_a_pending_withdrawal() -> None:
+    org = publishing_org()
+    report(org, org.release(), "started delivered")
+    org.release(action="revoke")
+    release_again(org, by="alice dan", artifacts=OTHER_FILES)
+
+    rotate_key(org, "dan", revoked_keys=revoked_keys("dan"))
+
+    assert org.record().deliveries[0].state == "withdrawing"
+
+
 def test_each_target_shows_the_files_of_a_replaced_release_that_it_may_still_have() -> None:
     org = publishing_org()
     first = org.release()
