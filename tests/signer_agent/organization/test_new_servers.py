@@ -114,6 +114,36 @@ def test_a_server_that_has_only_the_start_of_the_log_is_not_saved(team: ProcessO
     assert refusal.code_and_cause == "join.mismatch log"
 
 
+def test_after_a_split_view_a_server_with_a_genuine_proposal_but_no_log_is_refused(team: ProcessOrg) -> None:
+    team.create_organization().stop()
+    twin = shutil.copytree(data_of(team), team.computer("twin") / "quorumseal-coordinator")
+    mark_database_as_unmoved(twin / "coordinator.db")
+    team.serve()
+    team.run("carol", f"request widget@1.0 {team.build('1.0')} --yes")
+    team.run("alice", "policy edit --new-log --yes")
+    with Agent(home_of(team)) as agent:
+        certificate = (data_of(team) / "certificate.pem").read_bytes()
+        channels = ChannelPool(team.address, certificate, "acme", agent.agent_key, 0, CoordinatorTimeBudget())
+    with closing(channels):
+        pending = channels.call("GetPendingChanges", b"", seconds=MAX_WAIT_SECONDS)
+
+    team.stop()
+    team.serve("twin")
+    team.run("bob", f"request widget@2.0 {team.build('2.0')} --yes")
+    assert team.run("carol", "approve widget@2.0 --yes", exit_code=3).code == "log.fork"
+
+    class ServerWithProposal(FalseServer):
+        def answer(self, path: str, *_: object) -> bytes:
+            return pending if path.endswith("/GetPendingChanges") else b""
+
+    with ServerWithProposal().running() as server:
+        refusal = team.run("carol", f"join {server.invite('carol')} --yes", exit_code=None)
+
+    assert set(server.methods) <= {"ReadLog", "SubmitCosignature", "GetPendingChanges"}
+    assert saved_address(team) == team.address
+    assert refusal.code_and_cause == "join.mismatch log"
+
+
 def test_the_first_checkpoint_covers_a_salt_that_is_never_published(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     team.publish("widget@1.0")
@@ -140,13 +170,14 @@ def test_a_new_signer_cannot_confirm_the_real_log_at_a_false_server(team: Proces
     assert saved_address(team, "dave") == team.address
 
 
-def test_confirming_the_log_from_a_transfer_file_keeps_no_server(team: ProcessOrg) -> None:
+@pytest.mark.parametrize("out_option", ["--out out.transfer", ""], ids=["with --out", "without --out"])
+def test_confirming_the_log_from_a_transfer_file_keeps_no_server(team: ProcessOrg, out_option: str) -> None:
     line = team.create_organization().invite("add dave security")
     team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3)
     with FalseServer().running() as false:
         team.run("dave", f"join {false.invite('dave')} --no-wait")
 
-    files = f"--from {team.carry_log('alice', 'dave')} --out out.transfer"
+    files = f"--from {team.carry_log('alice', 'dave')} {out_option}"
     team.run("dave", f"join {files} {team.code_option()} --yes")
 
     assert saved_address(team, "dave") == ""
