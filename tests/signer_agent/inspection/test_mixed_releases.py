@@ -199,7 +199,7 @@ def test_a_decoy_in_the_baseline_is_not_compared_with_itself(tmp_path: Path) -> 
     assert "+ <artifactId>spy</artifactId>" in review(tmp_path, files, files)["controlling-file"].details
 
 
-@pytest.mark.parametrize("name", ["pom.xml", "core/pom.xml"])
+@pytest.mark.parametrize("name", ["pom.xml", "core/pom.xml", "pom-default.xml"])
 def test_a_release_file_named_pom_xml_is_treated_like_a_pom(tmp_path: Path, name: str) -> None:
     added = review(tmp_path, {name: POM}, {name: POM + DEPENDENCY})
     assert "+ <artifactId>spy</artifactId>" in added["controlling-file"].details
@@ -260,3 +260,10 @@ def test_a_gradle_module_with_another_dependency_file_or_module_warns(
 def test_a_gradle_module_that_gradle_stops_using_warns(tmp_path: Path, name: str) -> None:
     found = review(tmp_path, {"w-1.0.module": gradle_module(0)}, {name: gradle_module(0)})
     assert "w-1.0.module (removed)" in found["controlling-file"].details
+
+
+@pytest.mark.parametrize(("old", "new"), [("w-1.0.module", "w-1.1.module"), ("module.json", "module.json")])
+def test_a_gradle_module_that_still_names_the_previous_version_warns(
+    tmp_path: Path, old: str, new: str
+) -> None:
+    assert "controlling-file" in review(tmp_path, {old: gradle_module(0)}, {new: gradle_module(0)})
