@@ -158,6 +158,8 @@ def undoing_refused_enrollment(home: AgentHome, invitation: Invitation, patterns
         if not may_have_enrolled:
             for path in matching() - before:
                 remove_file(str(path))
+        elif home.has_ever_trusted and home.settings_file not in before:
+            remove_file(str(home.settings_file))  # A member must not keep settings from an unproven server.
         if not had_directory:
             with suppress(OSError):  # The directory was never created, or is not empty.
                 home.directory.rmdir()

@@ -9,6 +9,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+import grpc
 import pytest
 
 from coordinator.process.server_certificate import ServerTls, make_self_signed
@@ -383,3 +384,29 @@ def test_a_member_who_has_lost_a_file_can_join_a_moved_coordinator(team: Process
 
     assert saved_address(team) == address
     team.run("carol", f"request widget@1.0 {team.build('1.0')} --yes")
+
+
+def test_a_false_server_that_stops_answering_leaves_no_settings_for_a_member(team: ProcessOrg) -> None:
+    home = home_of(team.create_organization())
+    home.settings_file.unlink()
+
+    class FailingServer(FalseServer):
+        def answer(self, path: str, _request: bytes, context: Any, /) -> bytes:
+            if path.endswith("/ReadLog"):
+                context.set_code(grpc.StatusCode.UNAVAILABLE)
+            return b""
+
+    with FailingServer().running() as server:
+        team.run("carol", f"join {server.invite('carol')} --no-wait", exit_code=7)
+
+    assert not home.has_joined
+
+
+def test_a_member_who_has_lost_her_trust_file_still_pins_her_root(team: ProcessOrg) -> None:
+    home = home_of(team.create_organization())
+    trust = home.read_trust()
+    assert trust is not None
+
+    home.trust_file.unlink()
+
+    assert home.find_trusted_root() == trust.root
