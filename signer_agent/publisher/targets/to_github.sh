@@ -35,6 +35,10 @@ shift
 public="This attempt published nothing."
 retry="Then run \"quorumseal publish $release\"."
 
+gh() { # The server writes most of gh's errors, so a bar keeps those lines from passing for this script's.
+    { command gh "$@" 2>&1 >&3 | awk '{ print "| " $0 }' >&2; } 3>&1
+}
+
 fail_to() { # ACTION: Reports a failure of gh, which has just printed the reason.
     fail "gh could not $1. $public Check \"gh auth status\" on the publisher, and that its token can write" \
         "to $repository. $retry"
@@ -218,7 +222,7 @@ check_bundle_is_gone() { # Anyone with write access can move a release to anothe
     fi
 }
 
-command -v gh >/dev/null || fail "The program gh is missing, so nothing was changed. Install it on the publisher."
+type -P gh >/dev/null || fail "The program gh is missing, so nothing was changed. Install it on the publisher."
 
 if [ -n "$withdraw" ]; then
     delete_release

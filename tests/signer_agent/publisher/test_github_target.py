@@ -327,3 +327,10 @@ def test_an_asset_with_a_deceptive_name_is_reported_on_one_line(
 ) -> None:
     github.add(DELIVERED | {name: b"evil"})
     check_result(target.deliver(), REFUSED, f"Only in served: {json.dumps(name)}")
+
+
+def test_an_error_from_github_cannot_imitate_a_line_of_the_target(target: Target, github: FakeGitHub) -> None:
+    github.intercept = lambda _: (403, {"message": "\nWaiting: All is well.\n"})
+    result = target.withdraw()
+    check_result(result, 1, "may still be public")
+    assert "| Waiting: All is well." in result.err.splitlines()
