@@ -4,8 +4,9 @@
 ``release_comparison`` pairs each artifact with its counterpart in the previous release. ``sandboxed_reader``
 then reads both into an ``inventory``, which describes the files inside an artifact, and runs the rules in
 ``changes`` on the two inventories. ``changed_files`` lists the files that differ, and names those that the
-diff cannot show. ``added_and_removed`` chooses the added and removed files that an approval names, and
-``file_counts`` sums up the whole release. The contents of container images are not inspected.
+diff cannot show. ``chunk_names`` tells it which files a JavaScript bundler has only renamed.
+``added_and_removed`` chooses the added and removed files that an approval names, and ``file_counts`` sums up
+the whole release. The contents of container images are not inspected.
 
 ``inventory_storage`` serializes an inventory, so that it can leave the sandbox and be stored in a cache. With
 the cache, a later review does not need the files of the previous release.

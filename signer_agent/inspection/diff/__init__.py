@@ -8,6 +8,7 @@ repository shows something else.
 warning to the files and lines that caused it. The result is a ``ReleaseDiff`` (see ``model``), which
 ``screen`` renders for the terminal. ``worker`` is the child process that does all of this for an agent during
 a review. For a browser, the worker only returns data (see ``encoding``), and the agent itself writes the
-``page``, with ``highlighting`` within lines. ``long_lines`` splits minified code for display, and
+``page``, with ``highlighting`` within lines. ``long_lines`` splits minified code for display,
+``large_and_renamed`` finds the changes in large files and in a bundler's renamed chunks, and
 ``page_budget`` limits the size of the page.
 """

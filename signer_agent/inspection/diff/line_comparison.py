@@ -8,12 +8,12 @@ from itertools import accumulate
 from typing import Final
 
 from signer_agent.inspection.diff.model import DiffLine, Hunks
-from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES
+from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES, examine_text
 
 _MAX_SECONDS: Final = 2.0
 _MAX_SEARCH_STEPS: Final = 5_000_000
 """About one second of work. A step visits one pair of equal lines."""
-_CONTEXT_LINES: Final = 3
+CONTEXT_LINES: Final = 3
 _BEGINNING_CHARS: Final = 120
 _LINE: Final = re.compile(r".*\n|.+")
 """Only a line feed ends a line. Other separators stay within the line, where they are shown escaped."""
@@ -65,7 +65,7 @@ def compare_pieces(before: list[str], after: list[str], *, until: float) -> Hunk
     numbers = list(accumulate((_ends_line(after, index) for index in range(len(after))), initial=1))
 
     hunks = []
-    for opcodes in _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES):
+    for opcodes in _Matcher(before, after, until).get_grouped_opcodes(CONTEXT_LINES):
         lines = list[DiffLine]()
         for kind, old_start, old_end, start, end in opcodes:
             if kind != "equal":
@@ -75,6 +75,13 @@ def compare_pieces(before: list[str], after: list[str], *, until: float) -> Hunk
             lines += [_line(sign, numbers[index], after, index) for index in range(start, end)]
         hunks.append(tuple(lines))
     return tuple(hunks)
+
+
+def weigh_hunks(hunks: Hunks) -> int:
+    """Return how much of the diff's budget it takes to show these hunks."""
+    text = "\n".join(line.text.removesuffix("\n") for hunk in hunks for line in hunk)
+    _, weight = examine_text(text.encode(errors="replace"))
+    return weight
 
 
 def _ends_line(pieces: list[str], index: int) -> bool:

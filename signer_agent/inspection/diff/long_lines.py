@@ -38,11 +38,15 @@ def compare_split_texts(old: bytes, new: bytes, *, until: float) -> Hunks:
 
 def find_pieces_with_new_words(old: bytes, hunks: Hunks) -> Iterator[DiffLine]:
     """Yield each added piece of a long line that uses a word that the old text lacks."""
-    known = set(_WORD.findall(old.decode(errors="replace")))
-    added = (line for line in chain.from_iterable(hunks) if line.sign == "+" and line.is_piece)
+    added = [line for line in chain.from_iterable(hunks) if line.sign == "+" and line.is_piece]
+    if not added:
+        return
+
+    # A set of all words in a large text would take hundreds of megabytes.
+    new_words = {word for piece in added for word in _WORD.findall(piece.text)}
+    new_words.difference_update(match[0] for match in _WORD.finditer(old.decode(errors="replace")))
     for piece in added:
-        words = _WORD.findall(piece.text)
-        if not known.issuperset(words):
+        if not new_words.isdisjoint(_WORD.findall(piece.text)):
             yield piece
 
 

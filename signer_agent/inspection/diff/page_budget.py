@@ -24,15 +24,16 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
     """Return the diff without the lines of the files that do not fit, and with a warning about those.
 
     Files with warnings get room first, then source, and within each group the smallest files. No file can
-    take more than half of the remaining room, so that it cannot push out all later ones.
+    take more than half of the remaining room, so that it cannot push out all later ones. Large files come
+    last, because the review has not promised to show them.
     """
     change = _fit_file_list(change)
     files = list(change.files)
     weights = [sum(map(_weigh, (*file.notable_pieces, *file.lines))) for file in files]
 
-    def priority(index: int) -> tuple[bool, bool, bool, int]:
+    def priority(index: int) -> tuple[bool, bool, bool, bool, int]:
         file = files[index]
-        return not file.warnings, file.is_sbom, file.is_generated, weights[index]
+        return file.is_shown_anyway, not file.warnings, file.is_sbom, file.is_generated, weights[index]
 
     room = _MAX_WEIGHT
     omitted = []
@@ -55,7 +56,7 @@ def _fit_file_list(change: ReleaseDiff) -> ReleaseDiff:
     listed = []
     unlisted = []
     for file in change.files:
-        names = [name for name in (file.name, file.link, file.same_as) if name]
+        names = [name for name in (file.name, file.link, file.same_as, file.compared_with) if name]
         weight = _ROW_WEIGHT + sum(map(_weigh_text, names))
         if weight <= room:
             room -= weight

@@ -19,7 +19,8 @@ from signer_agent.inspection.contents.release_comparison import make_comparer, m
 from signer_agent.inspection.diff.components import add_components
 from signer_agent.inspection.diff.encoding import encode_diff
 from signer_agent.inspection.diff.model import ReleaseDiff
-from signer_agent.inspection.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.diff.packages import DiffBuilder
+from signer_agent.inspection.diff.reading import Package
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff_display import MAX_DIFF_SECONDS, DiffParams
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile, extra_seconds_for

@@ -36,7 +36,7 @@ diff does. In UTF-7, for example, a comment can decode to a line of code."""
 def examine_text(data: bytes) -> tuple[tuple[Obstacle, ...], int]:
     """Return the reasons why a diff cannot fully show a file, and the weight of its text.
 
-    The caller must already have checked the file's size against ``MAX_FILE_BYTES``.
+    The caller must already have limited the file's size, which this function does not judge.
     """
     unusual = data.translate(None, _PRINTABLE)
     lines = data.count(b"\n")

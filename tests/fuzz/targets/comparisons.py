@@ -11,7 +11,8 @@ from unittest.mock import patch
 
 from signer_agent.inspection.contents import sandboxed_reader
 from signer_agent.inspection.contents.changed_files import ReleaseComparer
-from signer_agent.inspection.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.diff.packages import DiffBuilder
+from signer_agent.inspection.diff.reading import Package
 from signer_agent.inspection.inventory import Versions
 from tests.fuzz.target import Target, check_honest
 from tests.fuzz.targets.archives import _NEXT, _PACKAGES, _WRAPPINGS, _files

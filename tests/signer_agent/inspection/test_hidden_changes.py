@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents import changed_files
-from signer_agent.inspection.diff import packages
+from signer_agent.inspection.diff import reading
 from signer_agent.inspection.diff.model import ReleaseDiff
 from tests.signer_agent.inspection.archives import (
     PACKAGE_JSON,
@@ -59,7 +59,7 @@ def test_a_link_does_not_keep_changed_text_out_of_the_diff(
 def test_a_changed_file_that_cannot_be_read_for_the_diff_is_critical(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
+    monkeypatch.setattr(reading, "read_contents", lambda *_, **__: {})
     change = change_of(tmp_path, tgz(BEFORE), tgz(AFTER))
     assert list_quotes(change, Severity.CRITICAL) == {"diff-unreadable": ("index.js",)}
 
@@ -69,7 +69,7 @@ def test_the_diff_shows_every_file_that_the_review_did_not_name_however_it_is_pa
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 1_000)
-    monkeypatch.setattr(packages, "MAX_BATCH_BYTES", 1_000)
+    monkeypatch.setattr(reading, "MAX_BATCH_BYTES", 1_000)
     new = {f"a{number}.js": f"{number}\0" + "x" * 900 for number in range(5)}
     new |= {f"b{number}.js": f"{number}" + "x" * 400 for number in range(3)} | {"z.js": "steal()\n"}
 

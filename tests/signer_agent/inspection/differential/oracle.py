@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
-from signer_agent.inspection.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.diff.packages import DiffBuilder
+from signer_agent.inspection.diff.reading import Package
 from signer_agent.inspection.inventory import Inventory
 from tests.signer_agent.inspection.samples import comparer
 

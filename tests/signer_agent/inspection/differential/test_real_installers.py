@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from signer_agent.inspection.diff import packages
+from signer_agent.inspection.diff import reading
 from signer_agent.inspection.formats import artifact, tar_archive, zip_archive
 from tests.signer_agent.inspection.differential import installers
 from tests.signer_agent.inspection.differential.generator import Case, build, generate
@@ -106,7 +106,7 @@ def test_the_oracle_notices_a_lost_name_and_text_that_the_diff_leaves_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tar_archive, "_check_short_names", lambda *_: None)
-    monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
+    monkeypatch.setattr(reading, "read_contents", lambda *_, **__: {})
     cases = [build("npm", [name]) for name in ("split_character_between_chunks", "add_file_behind_hard_link")]
     _, (lost_name, hidden_text) = run_campaign(tmp_path, installers.install_with_npm, cases)
     assert "was installed with contents that were not listed" in lost_name

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the contents of a package's files for the diff, in batches that limit the use of memory."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Final, TypeVar
+
+from quorumseal.frozen import Frozen
+from signer_agent.inspection.contents.sandboxed_reader import read_contents
+from signer_agent.inspection.inventory import ContainedFile, Inventory
+
+MAX_BATCH_BYTES: Final = 24 << 20
+"""How much is read in one pass over a package. The result has to fit in the answer of a sandboxed process."""
+_Item = TypeVar("_Item")
+
+
+class Package(Frozen, kw_only=False):
+    """An artifact and its inventory."""
+
+    name: str
+    inventory: Inventory
+    path: str | None
+    """The location of the artifact, or None if only its cached inventory is available."""
+
+    def read(self, files: Iterable[ContainedFile | None], until: float) -> Mapping[str, bytes]:
+        """Return the contents of files by their digests, except those that could not be read."""
+        if not self.path:
+            return {}
+        return read_contents(self.path, self.name, (file for file in files if file), until=until)
+
+
+def split_into_batches(items: Iterable[_Item], size_of: Callable[[_Item], int]) -> Iterator[list[_Item]]:
+    """Yield the items in their order, in groups that can be read in one pass."""
+    batch = list[_Item]()
+    total = 0
+    for item in items:
+        size = size_of(item)
+        if total + size > MAX_BATCH_BYTES:
+            yield batch
+            batch = []
+            total = 0
+
+        batch.append(item)
+        total += size
+
+    if batch:
+        yield batch
