@@ -50,6 +50,7 @@ HISTORIES = (
         kinds=("jar", "pom"),
         versions="2.15.3 2.16.0-rc1 2.16.0 2.16.1 2.15.4 2.17.0-rc1 2.16.2 2.17.0 2.17.1",
     ),
+    History(name="vite", kinds=("npm",), versions="6.1.0 6.1.1 6.2.0-beta.1 6.2.0 6.2.1 6.2.2 6.2.3 6.1.2"),
 )
 
 
