@@ -52,10 +52,11 @@ def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> l
 def _check_structure(old: Inventory, new: Inventory) -> Iterator[Observation]:
     """Report whatever makes the list of files an incomplete description of what gets installed."""
     if new.incomplete:
-        yield observe(Severity.CRITICAL, "unreadable", f"Cannot fully inspect the artifact: {new.incomplete}")
+        text = f"Cannot fully inspect the artifact: {new.incomplete}"
+        yield observe(Severity.CRITICAL, "unreadable", text, new.faulty_entries)
     if old.incomplete:
         text = f"Cannot fully inspect the previous release: {old.incomplete}"
-        yield observe(Severity.CRITICAL, "baseline-unreadable", text)
+        yield observe(Severity.CRITICAL, "baseline-unreadable", text, old.faulty_entries)
     if new.format is ArchiveFormat.FILE and any(name.endswith(".rpm") for name in new.files):
         text = "The contents and install scripts of RPM packages were not inspected"
         yield observe(Severity.WARNING, RPM_NOT_INSPECTED, text)

@@ -37,14 +37,23 @@ _ZSTD_SKIPPABLE: Final = b"\x50\x2a\x4d\x18"
 
 
 class UnreadableArtifactError(Exception):
-    """An artifact cannot be read completely. The message is a lowercase clause that is shown in a finding."""
+    """An artifact cannot be read completely. The message is a lowercase clause that is shown in a finding.
+
+    The names of the ``entries`` at fault are untrusted, so the finding quotes them apart from the message.
+    """
+
+    def __init__(self, reason: str, *entries: bytes | str) -> None:
+        super().__init__(reason)
+        self.entries = tuple(
+            entry if isinstance(entry, str) else entry.decode(errors="backslashreplace") for entry in entries
+        )
 
 
 class AmbiguousArchiveError(UnreadableArtifactError):
     """Installers could read the archive in different ways, so no list of its files can be trusted."""
 
-    def __init__(self, reason: str) -> None:
-        super().__init__(f"{reason}. Reject the release, and ask for a standard archive")
+    def __init__(self, reason: str, *entries: bytes | str, remedy: str = "a standard archive") -> None:
+        super().__init__(f"{reason}. Reject the release, and ask for {remedy}", *entries)
 
 
 class ResourceBudget:

@@ -68,6 +68,7 @@ _ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
 """Matches extended attributes and file flags, except the metadata that macOS attaches to most files."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
+_MAX_NAMED_ENTRIES: Final = 10
 _ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:)")
 _AMBIGUOUS_ENTRY: Final = "the archive has an entry that installers interpret differently"
 
@@ -148,9 +149,9 @@ def _has_checksum(block: bytes) -> bool:
     return int(declared[1], 8) == checksum
 
 
-def _check_unambiguous(is_unambiguous: object) -> None:
+def _check_unambiguous(is_unambiguous: object, *entries: bytes) -> None:
     if not is_unambiguous:
-        raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY)
+        raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY, *entries)
 
 
 @lru_cache  # Owners, modes, and times usually repeat from one entry to the next.
@@ -175,7 +176,7 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
     """Add all entries of a tar to the collector. ``below`` is a directory prefix to add to their names."""
     begins_with_dot = set[bool]()
     npm_names = set[bytes]()
-    short_names = list[bytes]()
+    short_names = list[tuple[bytes, bytes]]()  # Each one has the file's full name beside it.
 
     for entry in read_entries(stream):
         name = collector.read_name(entry.name)
@@ -196,13 +197,13 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
         if not collector.in_system:
             collector.has_dot_prefix = entry.name.startswith(b"./")
             begins_with_dot.add(collector.has_dot_prefix)
-            _check_unambiguous(len(begins_with_dot) == 1)
-            _check_unambiguous(not _ROOT_IN_DIRECTORY.match(entry.name))
+            _check_unambiguous(len(begins_with_dot) == 1, entry.name)
+            _check_unambiguous(not _ROOT_IN_DIRECTORY.match(entry.name), entry.name)
             if entry.kind == _HARD_LINK:  # The first component is stripped from a link's target too.
-                _check_unambiguous(entry.link.startswith(b"./") == collector.has_dot_prefix)
+                _check_unambiguous(entry.link.startswith(b"./") == collector.has_dot_prefix, entry.name)
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
-                short_names.append(entry.short_name)
+                short_names.append((entry.short_name, entry.name))
 
         add_entry(stream, collector, entry, below + name, mode, below)
 
@@ -210,7 +211,7 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
     collector.check_tree()
 
 
-def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
+def _check_short_names(short_names: list[tuple[bytes, bytes]], npm_names: set[bytes]) -> None:
     """Reject an npm package with a file that npm may install under another name.
 
     A tar entry can have a short name in its basic header and a full name in an extended header. npm decodes
@@ -220,11 +221,12 @@ def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
     transliterated to a short name, so a non-ASCII full name is accepted only if it is a pax name that equals
     the short name. A Python sdist with a package.json is not exempt, because npm can install that too.
     """
-    is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
+    is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name, _ in short_names)
     if is_npm and short_names:
         raise UnreadableArtifactError(
-            "npm may install a file under a different name. "
-            "Reject the release, and ask for ASCII file names, or for short names packed by npm pack"
+            "it has a package.json, and npm may install these files under a different name. "
+            "Ask for ASCII names, or for no package.json if it is not an npm package",
+            *(full_name for _, full_name in short_names[:_MAX_NAMED_ENTRIES]),
         )
 
 
@@ -327,7 +329,7 @@ def _read_header(block: bytes) -> TarEntry:
 def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bool) -> TarEntry:
     name = extended.get(b"path", header.name)
     if header.is_file:
-        _check_unambiguous(not name.endswith(b"/"))
+        _check_unambiguous(not name.endswith(b"/"), name)
     else:
         _check_unambiguous(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES))
         _check_unambiguous(not header.size)

@@ -215,7 +215,11 @@ def _add_program_in_front(descriptor: int, size: int, collector: FileCollector) 
 def _add_member(member: ZipMember, data: Iterator[bytes], collector: FileCollector) -> None:
     # Without the flag, Python decodes a name as code page 437 and Java decodes it as UTF-8.
     if not member.raw_name.isascii() and not member.flags & _UTF_8:
-        raise AmbiguousArchiveError("the archive has a non-ASCII file name whose encoding is not declared")
+        raise AmbiguousArchiveError(
+            "the encoding of this non-ASCII file name is not declared",
+            member.raw_name,
+            remedy="a zip that marks its names as UTF-8",
+        )
     name = collector.read_name(member.raw_name)
 
     is_directory = member.raw_name.endswith(b"/")
@@ -366,7 +370,7 @@ def _read_extra_fields(extra: bytes, raw_name: bytes, *, padding: bytes) -> byte
             zip64 = data
         elif kind == _UNICODE_NAME:  # Python uses this name since version 3.12.
             if data != b"\1" + crc32(raw_name).to_bytes(4, "little") + raw_name:
-                raise AmbiguousArchiveError("the archive has two names for one file")
+                raise AmbiguousArchiveError("the archive has two names for one file", raw_name)
         elif not _HARMLESS_EXTRA_FIELD.fullmatch(extra, field_start, field_end):
             raise AmbiguousArchiveError(f"the archive has an unknown or malformed extra field, {kind:#06x}")
         field_start = field_end

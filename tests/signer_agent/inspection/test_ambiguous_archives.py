@@ -100,18 +100,24 @@ AMBIGUOUS = {
     "a name that is not UTF-8": ("w.deb", debian(with_field(entry("./a"), 2, b"\xff"))),
     "a zip with the name of a script": ("install.sh", zipped({"install.sh": CHECK})),
 }
+REMEDIES = {
+    "a class that Java does not find": 'a path without "./", "//", or a backslash',
+    "a name that Python cuts short": 'a path without "./", "//", or a backslash',
+    "a name in an undeclared encoding": "a zip that marks its names as UTF-8",
+    "a name that is not UTF-8": "names in UTF-8",
+}
 
 
-@pytest.mark.parametrize(("name", "data"), AMBIGUOUS.values(), ids=AMBIGUOUS)
-def test_an_ambiguous_archive_is_a_critical_finding_that_advises_rejection(
-    tmp_path: Path, name: str, data: bytes
-) -> None:
+@pytest.mark.parametrize("case", AMBIGUOUS)
+def test_an_ambiguous_archive_is_a_critical_finding_that_advises_rejection(tmp_path: Path, case: str) -> None:
+    name, data = AMBIGUOUS[case]
+    remedy = REMEDIES.get(case, "a standard archive")
     change = change_of(tmp_path, data, data, "".join(Path(name).suffixes))
     critical = {
         finding.code: finding.message for finding in change.findings if finding.severity is Severity.CRITICAL
     }
     assert "unreadable" in critical
-    assert critical["unreadable"].endswith("Reject the release, and ask for a standard archive")
+    assert critical["unreadable"].endswith(f"Reject the release, and ask for {remedy}")
     assert len(critical["unreadable"]) <= MAX_FINDING_CHARS
 
 
