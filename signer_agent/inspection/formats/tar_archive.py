@@ -224,8 +224,8 @@ def _check_short_names(short_names: list[tuple[bytes, bytes]], npm_names: set[by
     is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name, _ in short_names)
     if is_npm and short_names:
         raise UnreadableArtifactError(
-            "it has a package.json, and npm may install these files under a different name. "
-            "Ask for ASCII names, or for no package.json if it is not an npm package",
+            "it has a package.json, and npm may install a non-ASCII path under a different name. "
+            "Ask for ASCII names, or for no package.json if it is not for npm",
             *(full_name for _, full_name in short_names[:_MAX_NAMED_ENTRIES]),
         )
 
