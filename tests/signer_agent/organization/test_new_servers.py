@@ -410,3 +410,5 @@ def test_a_member_who_has_lost_her_trust_file_still_pins_her_root(team: ProcessO
     home.trust_file.unlink()
 
     assert home.find_trusted_root() == trust.root
+    home.directory.rename(f"{home.directory}-blocked-keys")
+    assert home.find_trusted_root() == trust.root
