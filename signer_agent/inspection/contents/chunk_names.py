@@ -12,16 +12,21 @@ same mode, and the same path except for the hash (ADR 76).
 import re
 from bisect import bisect
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterator
 from typing import Final, NamedTuple
 
 from signer_agent.inspection.inventory import ContainedFile, Inventory, Obstacle
 
 _HASH: Final = re.compile(
-    r"(?<=[-.])(?:[0-9a-f]{8,32}|(?![a-z_-]{8})[\w-]{8})(?=(?:\.d)?\.(?:[cm]?[jt]s|css)(?:\.map)?\Z)",
-    re.ASCII,
+    r"""(?<=[-.])
+    (?: [0-9a-f]{8,32}
+      | (?![a-z_-]{8}) [\w-]{8}  # Without a capital or a digit, this is probably a word.
+    )
+    (?= (?:\.(?:d|min|chunk|bundle))? \.(?:[cm]?[jt]s|css) (?:\.map)? \Z)""",
+    re.ASCII | re.VERBOSE,
 )
 """Matches a hash before the extension. In the name of a native library, such a word could be a platform."""
+_WORD: Final = re.compile(r"[\w-]+", re.ASCII)
 
 
 class Chunk(NamedTuple):
@@ -38,12 +43,12 @@ class RenamedChunks:
         self.predecessors = dict[str, Chunk]()
         """For each new chunk's name, the removed chunk with which the diff may compare it."""
         self.replacements = set[str]()
-        """The new chunks that each take the place of a removed one, which was at least as hard to read."""
+        """The new chunks of each group that has become no harder to read than the removed chunks were."""
         if old is None or new.lacks_files:
             return
 
-        removed_groups = _group_chunks(old.files, new.files, excluded)
-        for key, added in _group_chunks(new.files, old.files, excluded).items():
+        removed_groups = _group_chunks(old, new.files, excluded)
+        for key, added in _group_chunks(new, old.files, excluded).items():
             removed = removed_groups.get(key, [])
             self.predecessors.update(_pair_by_size(added, removed))
             if not _adds_obstacles(added, removed):
@@ -51,14 +56,20 @@ class RenamedChunks:
 
 
 def _group_chunks(
-    files: Mapping[str, ContainedFile], other_files: Container[str], excluded: Container[str]
+    inventory: Inventory, other_files: Container[str], excluded: Container[str]
 ) -> dict[tuple[str, ...], list[Chunk]]:
     """Group the chunks that the other release lacks by their mode, and their path without the hash."""
+    # A script can spell a path in many ways, so any mention in a controlling file excludes a chunk.
+    mentioned = {word[0] for text in inventory.texts.values() for word in _WORD.finditer(text)}
+
     groups = defaultdict[tuple[str, ...], list[Chunk]](list)
-    for name, file in files.items():
-        if name in other_files or name in excluded or file.link:
+    for name, file in inventory.files.items():
+        found = _HASH.search(name)
+        if found is None or name in other_files or name in excluded or file.link:
             continue
-        if found := _HASH.search(name):
+
+        word_with_hash = _WORD.findall(name, 0, found.end())[-1]
+        if word_with_hash not in mentioned:
             groups[name[: found.start()], name[found.end() :], file.mode].append(Chunk(name, file))
     return groups
 

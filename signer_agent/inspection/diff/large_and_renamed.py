@@ -16,6 +16,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from io import BytesIO
 from itertools import groupby, pairwise
+from math import inf
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
@@ -32,6 +33,8 @@ from signer_agent.inspection.inventory import ContainedFile, Obstacle
 MAX_PAIRS_WEIGHT: Final = 4 << 20
 _MAX_BYTES: Final = 16 << 20
 _MAX_LINES: Final = 300_000
+_MAX_PART_BYTES: Final = 4 << 20
+"""Comparing a part can take 40 times its size in memory."""
 _MISLEADING: Final = frozenset({Obstacle.BINARY, Obstacle.ENCODING})
 """The lines of such a file can mean something else than they show."""
 
@@ -67,11 +70,17 @@ def find_pair(change: FileChange, old_package: Package | None, new_package: Pack
 
 def compare_pairs(files: Sequence[tuple[ChangedFile, FilePair | None]], until: float) -> list[ChangedFile]:
     """Return the files in the same order, with new hunks for each one whose pair could be compared."""
-    # 1. Compare the pairs, as far as the time and the budget allow.
+    complete_rows = dict[str, int]()
+    for file, _ in files:
+        if file.hunks and not has_truncated_change(file.hunks):
+            complete_rows[file.digest] = sum(map(len, file.hunks))
+
+    # 1. Compare the pairs. A complete result must not grow, or it could push other files off the page.
     room = MAX_PAIRS_WEIGHT
     results = dict[str, tuple[Hunks, tuple[DiffLine, ...]]]()
     for digest, old, new in _read_pairs(_select_pairs(files), until):
-        if hunks := compare_in_parts(old, new, room=room, until=until):
+        hunks = compare_in_parts(old, new, room=room, until=until)
+        if hunks and sum(map(len, hunks)) <= complete_rows.get(digest, inf):
             room -= weigh_hunks(hunks)
             results[digest] = hunks, tuple(find_pieces_with_new_words(old, hunks))
 
@@ -81,12 +90,15 @@ def compare_pairs(files: Sequence[tuple[ChangedFile, FilePair | None]], until: f
     for file, pair in files:
         if pair is None or file.digest not in results:
             shown.append(file)
-        elif first_name := first_names.get(file.digest):
-            shown.append(replace(_as_compared(file, pair), hunks=(), same_as=first_name))
+            continue
+
+        compared = _as_compared(file, pair, was_complete=file.digest in complete_rows)
+        if first_name := first_names.get(file.digest):
+            shown.append(replace(compared, hunks=(), same_as=first_name))
         else:
             first_names[file.digest] = file.name
             hunks, notable = results[file.digest]
-            shown.append(replace(_as_compared(file, pair), hunks=hunks, notable_pieces=notable))
+            shown.append(replace(compared, hunks=hunks, notable_pieces=notable))
     return shown
 
 
@@ -98,7 +110,7 @@ def _select_pairs(files: Iterable[tuple[ChangedFile, FilePair | None]]) -> list[
     pairs = dict[str, FilePair]()
     old_digests = defaultdict[str, set[str | None]](set)
     for file, pair in files:
-        old_digests[file.digest].add(pair.old.digest if pair else None)
+        old_digests[file.digest].add(pair.old.digest if pair else None)  # No pair is a different past too.
         if pair:
             pairs.setdefault(file.digest, pair)
     return [pair for digest, pair in pairs.items() if len(old_digests[digest]) == 1]
@@ -118,14 +130,14 @@ def _read_pairs(pairs: Iterable[FilePair], until: float) -> Iterator[tuple[str, 
                     yield pair.new.digest, old_texts[pair.old.digest], new_texts[pair.new.digest]
 
 
-def _as_compared(file: ChangedFile, pair: FilePair) -> ChangedFile:
+def _as_compared(file: ChangedFile, pair: FilePair, *, was_complete: bool) -> ChangedFile:
     """Name the earlier file, and remove the labels which say that changes are missing."""
     return replace(
         file,
         compared_with=pair.old_name,
         same_as=None,
         unread=None,
-        is_shown_anyway=file.unread is not None,
+        is_shown_anyway=not was_complete,
         warnings=tuple(warning for warning in file.warnings if warning.code != CANNOT_SHOW),
     )
 
@@ -139,6 +151,9 @@ def compare_in_parts(old: bytes, new: bytes, *, room: int, until: float) -> Hunk
 
     hunks = list[tuple[DiffLine, ...]]()
     for lines_before, old_part, new_part in _list_changed_parts(old, new):
+        if max(len(old_part), len(new_part)) > _MAX_PART_BYTES:
+            return ()
+
         part_hunks = compare_texts(old_part, new_part, until=until)
         if has_truncated_change(part_hunks):
             part_hunks = compare_split_texts(old_part, new_part, until=until) or part_hunks
@@ -190,9 +205,13 @@ def _keep_ascending(cuts: list[tuple[int, int]]) -> list[tuple[int, int]]:
     lengths = []
     for _, position in cuts:
         index = bisect(lowest_ends, position)
-        lowest_ends[index : index + 1] = [position]
+        if index == len(lowest_ends):
+            lowest_ends.append(position)
+        else:
+            lowest_ends[index] = position
         lengths.append(index + 1)
 
+    # Each cut extends the nearest earlier cut whose subsequence is shorter by one.
     kept = list[tuple[int, int]]()
     for cut, length in zip(reversed(cuts), reversed(lengths), strict=True):
         if length == len(lowest_ends) - len(kept):
