@@ -26,7 +26,6 @@ _HASH: Final = re.compile(
     re.ASCII | re.VERBOSE,
 )
 """Matches a hash before the extension. In the name of a native library, such a word could be a platform."""
-_WORD: Final = re.compile(r"[\w-]+", re.ASCII)
 
 
 class Chunk(NamedTuple):
@@ -59,18 +58,13 @@ def _group_chunks(
     inventory: Inventory, other_files: Container[str], excluded: Container[str]
 ) -> dict[tuple[str, ...], list[Chunk]]:
     """Group the chunks that the other release lacks by their mode, and their path without the hash."""
-    # A script can spell a path in many ways, so any mention in a controlling file excludes a chunk.
-    mentioned = {word[0] for text in inventory.texts.values() for word in _WORD.finditer(text)}
-
     groups = defaultdict[tuple[str, ...], list[Chunk]](list)
     for name, file in inventory.files.items():
         found = _HASH.search(name)
         if found is None or name in other_files or name in excluded or file.link:
             continue
 
-        word_with_hash = _WORD.findall(name, 0, found.end())[-1]
-        if word_with_hash not in mentioned:
-            groups[name[: found.start()], name[found.end() :], file.mode].append(Chunk(name, file))
+        groups[name[: found.start()], name[found.end() :], file.mode].append(Chunk(name, file))
     return groups
 
 

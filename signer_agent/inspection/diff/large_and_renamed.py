@@ -25,6 +25,7 @@ from signer_agent.inspection.contents.changed_files import FileChange
 from signer_agent.inspection.diff.line_comparison import CONTEXT_LINES, compare_texts, weigh_hunks
 from signer_agent.inspection.diff.long_lines import compare_split_texts, find_pieces_with_new_words
 from signer_agent.inspection.diff.model import ChangedFile, DiffLine, Hunks, has_truncated_change
+from signer_agent.inspection.diff.page_budget import weigh_on_page
 from signer_agent.inspection.diff.reading import Package, split_into_batches
 from signer_agent.inspection.formats.plain_text import examine_text
 from signer_agent.inspection.formats.source_code import is_code
@@ -70,19 +71,20 @@ def find_pair(change: FileChange, old_package: Package | None, new_package: Pack
 
 def compare_pairs(files: Sequence[tuple[ChangedFile, FilePair | None]], until: float) -> list[ChangedFile]:
     """Return the files in the same order, with new hunks for each one whose pair could be compared."""
-    complete_rows = dict[str, int]()
-    for file, _ in files:
-        if file.hunks and not has_truncated_change(file.hunks):
-            complete_rows[file.digest] = sum(map(len, file.hunks))
+    complete_weights = dict[str, int]()
+    for file, pair in files:
+        if pair and file.hunks and not has_truncated_change(file.hunks):
+            complete_weights[file.digest] = weigh_on_page(file.hunks, file.notable_pieces)
 
     # 1. Compare the pairs. A complete result must not grow, or it could push other files off the page.
     room = MAX_PAIRS_WEIGHT
     results = dict[str, tuple[Hunks, tuple[DiffLine, ...]]]()
     for digest, old, new in _read_pairs(_select_pairs(files), until):
         hunks = compare_in_parts(old, new, room=room, until=until)
-        if hunks and sum(map(len, hunks)) <= complete_rows.get(digest, inf):
+        notable = tuple(find_pieces_with_new_words(old, hunks))
+        if hunks and weigh_on_page(hunks, notable) <= complete_weights.get(digest, inf):
             room -= weigh_hunks(hunks)
-            results[digest] = hunks, tuple(find_pieces_with_new_words(old, hunks))
+            results[digest] = hunks, notable
 
     # 2. Show each result under the first file that has those contents.
     first_names = dict[str, str]()
@@ -92,7 +94,7 @@ def compare_pairs(files: Sequence[tuple[ChangedFile, FilePair | None]], until: f
             shown.append(file)
             continue
 
-        compared = _as_compared(file, pair, was_complete=file.digest in complete_rows)
+        compared = _as_compared(file, pair, was_complete=file.digest in complete_weights)
         if first_name := first_names.get(file.digest):
             shown.append(replace(compared, hunks=(), same_as=first_name))
         else:

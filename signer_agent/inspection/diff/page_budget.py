@@ -5,7 +5,7 @@ from typing import Final
 
 from quorumseal.frozen import replace
 from quorumseal.record.finding_types import warning
-from signer_agent.inspection.diff.model import ChangedFile, DiffLine, ReleaseDiff
+from signer_agent.inspection.diff.model import ChangedFile, DiffLine, Hunks, ReleaseDiff
 
 _MAX_WEIGHT: Final = 4_000_000
 """A displayed character weighs 1, so this allows at most 20,000 rows."""
@@ -29,7 +29,7 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
     """
     change = _fit_file_list(change)
     files = list(change.files)
-    weights = [sum(map(_weigh, (*file.notable_pieces, *file.lines))) for file in files]
+    weights = [weigh_on_page(file.hunks, file.notable_pieces) for file in files]
 
     def priority(index: int) -> tuple[bool, bool, bool, bool, int]:
         file = files[index]
@@ -73,6 +73,11 @@ def _fit_file_list(change: ReleaseDiff) -> ReleaseDiff:
     first_names = [file.quoted_name for file in unlisted[:_MAX_UNLISTED_NAMES]]
     finding = warning(_PAGE_FULL.code, message, first_names)
     return replace(change, files=tuple(listed), findings=(*change.findings, finding))
+
+
+def weigh_on_page(hunks: Hunks, notable_pieces: tuple[DiffLine, ...]) -> int:
+    """Return how much of the page's budget the lines of a file take."""
+    return sum(_weigh(line) for lines in (notable_pieces, *hunks) for line in lines)
 
 
 def _weigh(line: DiffLine) -> int:

@@ -150,3 +150,7 @@ def source_distribution(version: str, files: Mapping[str, str | bytes]) -> bytes
         "widget/__init__.py": "def main(): pass\n",
     }
     return tgz(*(entry(f"widget-{version}/{name}", data) for name, data in {**usual, **files}.items()))
+
+
+def with_two_names(long_name: str, short_name: str) -> bytes:
+    return entry("pax", record(b"path", long_name.encode()), kind=b"x") + entry(short_name, "steal()\n")

@@ -57,3 +57,15 @@ def test_a_release_is_compared_with_the_last_approved_release_of_its_series(
     assert chosen.startswith(f"The previous release is {baseline},")
     warned = [finding["code"] for finding in findings if finding["severity"] in ("warning", "critical")]
     assert warned == warnings.split()
+
+
+@pytest.mark.parametrize(("abandoned", "requested"), [("1.0.0*", "1.0.1*"), ("3.0.0-rc1*", "3.0.0*")])
+def test_an_abandoned_series_restores_no_script(people: CliOrg, abandoned: str, requested: str) -> None:
+    for marked in (abandoned, *(f"2.0.{patch}" for patch in range(10))):
+        version, artifacts = build(people, marked)
+        people.org.release(version, artifacts=artifacts)
+    version, artifacts = build(people, requested)
+    people.org.submit_request(version=version, artifacts=artifacts)
+
+    findings = people.run("bob", f"review widget@{version} --json").json["findings"]
+    assert "install-script" in [f["code"] for f in findings if f["severity"] in ("warning", "critical")]

@@ -9,9 +9,8 @@ from quorumseal.record.finding_types import MAX_FINDING_CHARS
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.diff.page import write_page
 from signer_agent.inspection.diff.screen import draw_terminal_diff
-from tests.signer_agent.inspection.archives import PACKAGE_JSON, entry, tgz, zipped
+from tests.signer_agent.inspection.archives import PACKAGE_JSON, entry, tgz, with_two_names, zipped
 from tests.signer_agent.inspection.samples import change_of, findings_of, read
-from tests.signer_agent.inspection.test_hidden_changes import with_two_names
 
 
 @pytest.mark.parametrize(

@@ -18,9 +18,9 @@ from tests.signer_agent.inspection.archives import (
     entry,
     hard_link,
     npm,
-    record,
     tar,
     tgz,
+    with_two_names,
     zipped,
 )
 from tests.signer_agent.inspection.samples import change_of, read
@@ -79,10 +79,6 @@ def test_the_diff_shows_every_file_that_the_review_did_not_name_however_it_is_pa
     assert named == {"a0.js", "a1.js", "a2.js", "a3.js", "a4.js", "b2.js"}
     assert {file.name for file in change.files if file.hunks} == {"b0.js", "b1.js", "z.js"}
     assert {file.name for file in change.files if file.unread} == named
-
-
-def with_two_names(long_name: str, short_name: str) -> bytes:
-    return entry("pax", record(b"path", long_name.encode()), kind=b"x") + entry(short_name, "steal()\n")
 
 
 PKG_INFO = entry("package/PKG-INFO", "Name: w\n")
