@@ -153,6 +153,18 @@ def check_that_a_typo_does_not_stop_the_coordinator(server: Server) -> None:
     server.wait_until_listening()
 
 
+def check_that_a_deleted_bundle_is_published_again(server: Server, version: str) -> None:
+    server.run(f"as-coordinator rm /published/widget@{version}.quorumseal.json")
+
+    removal = find_commands(BACKUP, ".quorumseal-published")
+    server.run("as-coordinator " + removal.replace("quorumseal-coordinator/published", "/published"))
+    server.follow(OPERATIONS, "docker compose stop")
+    server.follow(OPERATIONS, "docker compose up")
+    server.wait_until_listening()
+
+    server.check_published(version)
+
+
 def request_with_evidence(server: Server, version: str) -> None:
     """Add 14 MB to the database."""
     file = f"widget-{version}.txt"
@@ -245,6 +257,7 @@ def test_compose_installs_releases_survives_the_loss_of_the_server_and_upgrades(
         server.check_published("1.0")
         check_that_the_dashboard_needs_its_password(server)
         check_that_a_typo_does_not_stop_the_coordinator(server)
+        check_that_a_deleted_bundle_is_published_again(server, "1.0")
 
         backup = back_up_twice(server)
         check_that_a_backup_to_a_full_disk_names_the_cause(server)

@@ -120,6 +120,18 @@ def add_publisher(acme: Deployment) -> None:
     assert "The running publisher can write to /srv/downloads" in acme.agents.wait_for(doctor)
 
 
+def check_that_a_deleted_bundle_is_published_again(acme: Deployment, version: str) -> None:
+    bundle = f"widget@{version}.quorumseal.json"
+    acme.operate(f"rm /srv/quorumseal/{bundle}")
+
+    removal = block(BACKUP, ".quorumseal-published")
+    acme.operate(removal.replace("quorumseal-coordinator/published", "/srv/quorumseal"))
+    acme.server.run("systemctl stop quorumseal-coordinator")
+    acme.server.run("systemctl start quorumseal-coordinator")
+
+    acme.lab.wait_for(f"curl --fail --insecure https://{HOST}/bundles/{bundle} -o /dev/null")
+
+
 def back_up_twice(acme: Deployment) -> None:
     """Run the timer's service on two "days", and copy the backups and the keys to another computer."""
     timer = acme.server.run("systemctl show quorumseal-daily.timer --property ActiveState,Unit")
@@ -224,6 +236,7 @@ def test_an_agents_command_can_prompt_but_cannot_control_the_terminal_of_root(ac
 def test_releases_are_delivered_before_and_after_a_restore_and_an_upgrade(acme: Deployment) -> None:
     add_publisher(acme)
     acme.release_and_deliver("1.0")
+    check_that_a_deleted_bundle_is_published_again(acme, "1.0")
     acme.check_health()
     back_up_twice(acme)
     acme.release_and_deliver("1.1")  # No backup contains this release.
