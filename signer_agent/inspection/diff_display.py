@@ -18,6 +18,8 @@ MAX_DIFF_SECONDS: Final = 300.0
 """The base time limit, to which ``extra_seconds_for`` adds."""
 _MAX_DIFF_BYTES: Final = 256 << 20
 _WORKER: Final = "signer_agent.inspection.diff.worker"
+_LESS_PROMPT: Final = r"?eThis is the end of the diff\. Press q to quit:Press Space for more, or q to quit."
+"""In a prompt of ``less``, ``?eA:B.`` shows A at the end of the text, and B elsewhere."""
 
 
 class DiffParams(JsonObject):
@@ -53,7 +55,7 @@ def show_in_pager(text: str, stream: TextIO) -> None:
                 split_command(os.environ.get("PAGER", "less -R")),
                 input=text.encode(),
                 stdout=stream,
-                env={"LESS": "FRXPsPress Space for more, or q to quit", "LESSCHARSET": "utf-8", **os.environ},
+                env={"LESS": f"FRXPs{_LESS_PROMPT}", "LESSCHARSET": "utf-8", **os.environ},
                 check=True,
             )
             return
