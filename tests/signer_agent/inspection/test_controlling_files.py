@@ -373,3 +373,24 @@ def test_a_shortened_excerpt_quotes_the_new_lines_instead_of_the_old_ones() -> N
     new = sdist("".join(f"key{number} = new\n" for number in range(20)))
     finding = merge_findings(findings_of(old, new))[0]
     assert finding.details == ("pyproject.toml", *(f"+ key{number} = new" for number in range(11)))
+
+
+@pytest.mark.parametrize("contents", ["\0" * 99, "a()\n" * 31_000], ids=["binary", "large"])
+@pytest.mark.parametrize(
+    ("name", "new_name", "new_mode", "warns"),
+    [
+        pytest.param("setup", "setup", 0o644, False, id="rebuilt"),
+        pytest.param("setup", "setup", 0o755, True, id="now executable"),
+        pytest.param("setup", "other", 0o644, True, id="removed"),
+        pytest.param("setup.js", "setup.js", 0o644, True, id="source code"),
+    ],
+)
+def test_an_opaque_file_that_an_install_script_names_warns_unless_it_is_a_rebuilt_binary(
+    contents: str, name: str, new_name: str, new_mode: int, warns: bool
+) -> None:
+    script = entry("./postinst", f"/opt/w/{name}\n")
+    old = debian(entry(f"./opt/w/{name}", contents), control=script)
+    new = debian(entry(f"./opt/w/{new_name}", contents + "b", mode=new_mode), control=script)
+
+    expected = [(CHANGED, f"opt/w/{name} (named in an install script)")] if warns else []
+    assert warnings_of(read(old, "w.deb"), read(new, "w.deb")) == expected
