@@ -56,7 +56,8 @@ def _fit_file_list(change: ReleaseDiff) -> ReleaseDiff:
     listed = []
     unlisted = []
     for file in change.files:
-        names = [name for name in (file.name, file.link, file.same_as, file.compared_with) if name]
+        # A chunk's old name is about as long as its new one. Counting it would push other files off the page.
+        names = [name for name in (file.name, file.link, file.same_as) if name]
         weight = _ROW_WEIGHT + sum(map(_weigh_text, names))
         if weight <= room:
             room -= weight
