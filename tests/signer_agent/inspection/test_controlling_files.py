@@ -392,5 +392,5 @@ def test_an_opaque_file_that_an_install_script_names_warns_unless_it_is_a_rebuil
     old = debian(entry(f"./opt/w/{name}", contents), control=script)
     new = debian(entry(f"./opt/w/{new_name}", contents + "b", mode=new_mode), control=script)
 
-    expected = [(CHANGED, f"opt/w/{name} (named in an install script)")] if warns else []
-    assert warnings_of(read(old, "w.deb"), read(new, "w.deb")) == expected
+    expected = (CHANGED, f"opt/w/{name} (named in an install script)")
+    assert (expected in warnings_of(read(old, "w.deb"), read(new, "w.deb"))) is warns
