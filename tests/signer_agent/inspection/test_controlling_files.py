@@ -376,21 +376,11 @@ def test_a_shortened_excerpt_quotes_the_new_lines_instead_of_the_old_ones() -> N
 
 
 @pytest.mark.parametrize("contents", ["\0" * 99, "a()\n" * 31_000], ids=["binary", "large"])
-@pytest.mark.parametrize(
-    ("name", "new_name", "new_mode", "warns"),
-    [
-        pytest.param("setup", "setup", 0o644, False, id="rebuilt"),
-        pytest.param("setup", "setup", 0o755, True, id="now executable"),
-        pytest.param("setup", "other", 0o644, True, id="removed"),
-        pytest.param("setup.js", "setup.js", 0o644, True, id="source code"),
-    ],
-)
-def test_an_opaque_file_that_an_install_script_names_warns_unless_it_is_a_rebuilt_binary(
-    contents: str, name: str, new_name: str, new_mode: int, warns: bool
-) -> None:
-    script = entry("./postinst", f"/opt/w/{name}\n")
-    old = debian(entry(f"./opt/w/{name}", contents), control=script)
-    new = debian(entry(f"./opt/w/{new_name}", contents + "b", mode=new_mode), control=script)
+@pytest.mark.parametrize("name", ["setup", "setup.js", "setup.json", "setup.node"])
+def test_changing_or_removing_an_opaque_file_that_a_script_names_warns(contents: str, name: str) -> None:
+    scripts = {"install": "node setup"}
+    old = npm({name: contents}, scripts=scripts)
 
-    expected = (CHANGED, f"opt/w/{name} (named in an install script)")
-    assert (expected in warnings_of(read(old, "w.deb"), read(new, "w.deb"))) is warns
+    expected = [(CHANGED, f"{name} (named in an install script)")]
+    assert warnings_of(old, npm({name: contents + "b"}, scripts=scripts)) == expected
+    assert warnings_of(old, npm(scripts=scripts)) == expected
