@@ -8,7 +8,6 @@ SBOM is downloaded by the digest that the quorum approved, and is checked agains
 import os
 
 from quorumseal.kernel.documents import Subject
-from quorumseal.kernel.verifier import check_not_revoked
 from quorumseal.oci.errors import ImageError
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
@@ -33,7 +32,7 @@ def save_sboms(
     context = verified.trust_context
     digests = {sbom.digest.sha256 for sbom in sboms}
     with explaining_bundle(verified.bundle, options.inputs_for((), needs_files=False), context, options.at):
-        check_not_revoked(verified.request, digests, context.trust, context.status, options.at)
+        context.check_not_revoked(verified.request, digests, options.at)
 
     repository = Repository(read_reference(address), allowlist=None)
     contents = {}

@@ -14,7 +14,6 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
-from quorumseal.kernel.verifier import check_not_revoked, verify
 from quorumseal.oci.errors import ImageError
 from quorumseal.oci.reference import ImageReference, find_reference, read_reference, tag_fits
 from quorumseal.oci.referrers import fetch_attachments
@@ -74,12 +73,12 @@ def _verify_with_bundle(
     at = options.at
     inputs = options.inputs_for((), needs_files=False)
     with explaining_bundle(options.bundle or "bundle", inputs, context, at):
-        release = verify(data, context.trust, inputs, status=context.status, at=at)
+        release = context.verify(data, inputs, at)
         ceremony = release.commit.ceremony
 
         image, artifact = _match(ceremony, read_reference(address), digest, renamed=options.renamed)
         digests = {subject.digest.sha256 for subject in image.subjects}
-        check_not_revoked(ceremony.request, digests, context.trust, context.status, at)
+        context.check_not_revoked(ceremony.request, digests, at)
         if options.bundle is not None and not options.renamed:
             check_bundle_name(options.bundle, ceremony.request)
 

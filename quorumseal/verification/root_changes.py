@@ -25,8 +25,9 @@ def has_dangerous_root(release: VerifiedRelease, bundle: bytes, context: TrustCo
         return False
 
     # The kernel has verified the roots of whichever file has the newest root, but not those of the other.
-    if context.status is not None and context.status.policy.root == newest:
-        signed = read_file(context.status_data, StatusFile).signed
+    with_newest_root = [data for data, status in context.status_files.items() if status.policy.root == newest]
+    if with_newest_root:
+        signed = read_file(with_newest_root[0], StatusFile).signed
     else:
         signed = read_file(bundle, Bundle).signed
     if oldest not in signed.root_digests:

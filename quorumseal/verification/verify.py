@@ -45,7 +45,8 @@ def verify(
         trust: The vendor's trust file.
         bundle: The release's bundle. By default, it is searched for next to the first path.
         status: A status file, which lists revocations. By default, it is downloaded from the trust file's
-            ``status_url``. If there is no such URL, ``status.json`` next to the first path is used.
+            ``status_url``. If there is no such URL, ``status.json`` next to the first path is used. That file
+            can always refuse a release.
         product: The expected product. By default, any product is accepted.
         version: The expected version. By default, any version is accepted, including an older one.
         renamed: Whether to accept files and bundles that have been renamed.
