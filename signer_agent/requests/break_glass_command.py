@@ -348,7 +348,7 @@ def _ask_for_consent(
 
     choices = ApprovalOptions.of(options)
     emergency_approval = draft_emergency_approval(context, review, choices)
-    regular_approval = draft_regular_approval(context, review.request, regular, choices)
+    regular_approval = draft_regular_approval(context, review, regular, choices)
 
     question = describe_both("Request and approve", emergency_approval, regular_approval)
     comment = obtain_own_consent(context, question, review, choices)

@@ -189,7 +189,7 @@ def _join(
     for other in joined:
         digests.append(other.request.digest)
         try:
-            approve_sent(agent, other.request, approval, other, comment)
+            approve_sent(agent, other.request, approval, review, comment)
             is_approver = True
         except QuorumsealError as error:  # A thief must not prevent the stop by canceling at the last moment.
             agent.warn(f"{explain(error).reason}.")

@@ -1,23 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs commands in the test process as the members of an ``InMemoryOrg``.
 
-Only the network connection and the keyboard are simulated.
+Only the network connection and the keyboard are simulated. A command must show each finding that it signs.
 """
 
 import os
+import re
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.finding_types import Finding, Findings, read_findings
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.rpc.transport import PublishedRelease
+from quorumseal.statements.attachments import Attachment
+from quorumseal.terminal.untrusted_text import visible
 from tests.harness.agents import AgentFactory, FakeTransport
 from tests.harness.documents import ARTIFACT, GOOD
 from tests.harness.in_memory_org import InMemoryOrg
@@ -25,6 +29,21 @@ from tests.harness.process_org import CommandResult
 
 Typed = str | Callable[[], str]
 """The answer to a prompt: a line of text, or a function that runs during the prompt and returns the line."""
+_UNATTENDED_COMMANDS: Final = ("agent ", "submit ")
+"""The commands that send approvals which a machine signs, or which a person has signed earlier."""
+
+
+def check_findings_shown(findings: Sequence[Finding], screen: str) -> None:
+    """Assert that a screen shows these findings, however it wraps them. A long list may be counted."""
+    unwrapped = re.sub(r"[\s│]", "", screen)
+    for finding in findings:
+        expected = [finding.message, *finding.excerpt]
+        if finding.more_text:
+            expected += [finding.more_text, "To list all names"]
+
+        for text in expected:
+            escaped = visible(text.replace("\n", " "))
+            assert re.sub(r"\s", "", escaped) in unwrapped, f"{text!r} was signed, but not shown:\n{screen}"
 
 
 class PublishingTransport(FakeTransport):
@@ -33,7 +52,17 @@ class PublishingTransport(FakeTransport):
     def __init__(self, org: InMemoryOrg) -> None:
         super().__init__(org)
         self.take = self.take_now
+        self._sent: set[str] = set()
         self.change_published: Callable[[PublishedRelease], PublishedRelease] = lambda published: published
+        self.approved_findings: list[Finding] = []
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        """Submit a statement, and remember the findings that are attached to it for the first time."""
+        for attachment in attachments:
+            if attachment.digest not in self._sent and Findings.TYPE.encode() in attachment.content:
+                self.approved_findings += read_findings(attachment.content)
+            self._sent.add(attachment.digest)
+        super().submit(envelope, attachments)
 
     def take_now(self, envelope: Envelope) -> None:
         """Advance the organization's clock to the real time, and submit the statement."""
@@ -102,6 +131,7 @@ class CliOrg:
         """
         ours, theirs = os.openpty()
         keyboard = _Keyboard(list(typed), theirs)
+        self.link.approved_findings.clear()
         try:
             with self._patch.context() as patch:
                 patch.setenv("QUORUMSEAL_HOME", str(self.agent_factory.home(who).directory))
@@ -112,6 +142,8 @@ class CliOrg:
             os.close(theirs)
         assert exit_code in (answer.exit, None), answer.out + answer.err
         assert not keyboard.lines, answer.out + answer.err
+        if not line.startswith(_UNATTENDED_COMMANDS):
+            check_findings_shown(self.link.approved_findings, answer.out + answer.err)
         return answer
 
     def refused(self, who: str, line: str, *typed: Typed, exit_code: int = 3) -> CommandResult:

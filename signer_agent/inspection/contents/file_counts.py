@@ -9,11 +9,10 @@ from collections.abc import Collection
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.record.finding_types import Finding, fact
+from quorumseal.record.finding_types import FILES, Finding, fact
 from quorumseal.terminal.formatting import count_text, size_text
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 
-FILES: Final = "files"
 NO_FILES: Final = Inventory(format=ArchiveFormat.ARCHIVE)
 """The other version of an artifact that was added to a release, or removed from it."""
 
