@@ -76,8 +76,8 @@ EXCEPTION_QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditScope], Iter
     ),
     "retries": (
         AuditQuery("Releases that were approved after a rejection", "approval after a rejection",
-              "approvals after a rejection", f"{REQUEST} rejected_by same_files",
-              "Releases with files logged as rejected"),
+              "approvals after a rejection", f"{REQUEST} rejected_by same_files veto_reasons",
+              "Overruled vetoes and rejected files"),
         exceptions.list_retries,
     ),
     "revocations": (

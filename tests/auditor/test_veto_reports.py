@@ -7,9 +7,11 @@ import pytest
 
 from quorumseal.kernel.policy import Action
 from quorumseal.record.finding_types import warning
+from quorumseal.replay.log_state import outcomes_of
 from signer_agent.review.log_findings import VETOED
 from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
-from tests.harness.documents import DAY, subject
+from tests.harness.documents import DAY, rejection, subject
+from tests.harness.in_memory_org import ROLES
 from tests.rules.delivery_helpers import report, with_targets
 
 OTHER_FILES = (subject(content=b"other"),)
@@ -30,7 +32,7 @@ def test_a_veto_without_a_request_is_listed_among_the_decisions_of_its_period() 
     assert not ask(org, "approvals --since 2024-02")
 
 
-def test_an_honest_fix_is_listed_but_is_not_an_exception() -> None:
+def test_a_fix_that_the_vetoer_approves_is_listed_but_is_not_an_exception() -> None:
     org = auditable_org()
     org.submit_request()
     org.veto()
@@ -42,6 +44,69 @@ def test_an_honest_fix_is_listed_but_is_not_an_exception() -> None:
 
     assert row["rejected_by"] == ["carol"]
     assert check(org).exit == 0
+
+
+@pytest.mark.parametrize(("vetoed", "is_exception"), [(Action.RELEASE, True), (Action.BREAK_GLASS, False)])
+def test_overruling_a_veto_is_an_exception_even_with_other_files(vetoed: Action, is_exception: bool) -> None:
+    org = auditable_org()
+    org.veto(action=vetoed)
+
+    org.release(by="alice dan")
+
+    assert ("retries" in explained(org)) is is_exception
+
+
+def test_one_vetoers_approval_does_not_settle_the_veto_of_another() -> None:
+    org = auditable_org()
+    org.veto("carol")
+    org.veto("dan")
+
+    org.release(by="alice carol")
+
+    assert "alice and carol overruled dan" in check(org).text
+
+
+@pytest.mark.parametrize("command", ["check", "query retries --log"])
+@pytest.mark.parametrize("is_rejection", [False, True])
+def test_the_reason_for_an_overruled_veto_is_quoted_as_untrusted(command: str, is_rejection: bool) -> None:
+    org = auditable_org()
+    request = org.submit_request()
+    reason = "Malware.\x1b[2J"
+    if is_rejection:
+        org.submit(rejection("carol", request, org.now, ROLES, notes=org.decision_notes(why=reason)))
+    else:
+        org.veto(why=reason)
+    org.release(by="alice dan", artifacts=OTHER_FILES)
+
+    text = run(f"audit {command} {export_for_audit(org)}").text
+    (row,) = ask(org, "retries")
+
+    assert "alice and dan overruled carol" in text
+    assert "│ carol vetoed: Malware." in text
+    assert "\x1b" not in text
+    assert row["veto_reasons"] == [f"carol vetoed: {reason}"]
+
+
+def test_an_overruled_veto_does_not_hide_a_later_approval_of_the_vetoed_files() -> None:
+    org = auditable_org()
+    org.submit_request()
+    org.veto()
+    org.release(by="alice dan", artifacts=OTHER_FILES)
+    org.release(action="revoke", artifacts=OTHER_FILES)
+
+    org.release(lifts=frozenset({outcomes_of(org.state, org.store)[-1].commit}))
+
+    assert [row["same_files"] for row in ask(org, "retries")] == [False, True]
+
+
+def test_an_overruled_veto_does_not_hide_an_accepted_rejection_of_another_version() -> None:
+    org = auditable_org()
+    org.veto()
+    accepted = org.decision_notes(warning("rejected-before", "bob rejected these files as widget@0.9"))
+
+    org.approve(org.submit_request(), "alice dan", notes=accepted)
+
+    assert set(explained(org)) == {"retries", "warnings"}
 
 
 @pytest.mark.parametrize("verb", ["vetoed", "rejected"])

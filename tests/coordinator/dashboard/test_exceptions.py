@@ -108,16 +108,35 @@ def test_neither_the_page_nor_the_report_denies_an_approval_of_other_files_after
     org = auditable_org()
     org.submit_request()
     org.veto()
-    org.release(by="alice dan", artifacts=(subject(content=b"rebuilt"),))
+    org.release(by="alice carol", artifacts=(subject(content=b"rebuilt"),))
 
     with showing(org) as pages:
         page = pages.get("/audit").html
     check(org, "--html report.html")
     (none_found,) = re.findall("None found:.*", Path("report.html").read_text(encoding="utf-8"))
 
-    assert "<dt>Releases with files logged as rejected</dt><dd>None found</dd>" in page
-    assert "releases with files logged as rejected" in none_found
+    assert "<dt>Overruled vetoes and rejected files</dt><dd>None found</dd>" in page
+    assert "overruled vetoes and rejected files" in none_found
     assert "after a rejection" not in page + none_found
+
+
+@pytest.mark.slow
+def test_the_page_and_the_report_name_who_overruled_a_veto_and_escape_its_reason(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    org = auditable_org()
+    org.veto(why="<b>Malware</b>")
+    org.release(by="alice dan")
+
+    with showing(org) as pages:
+        page = pages.get("/audit").html
+    check(org, "--html report.html")
+
+    for html in page, Path("report.html").read_text(encoding="utf-8"):
+        assert "alice and dan overruled carol" in html
+        assert "carol vetoed: &lt;b&gt;Malware&lt;/b&gt;" in html
+        assert "<b>Malware" not in html
 
 
 def test_the_audit_page_shows_excerpts_only_behind_a_sign_in() -> None:

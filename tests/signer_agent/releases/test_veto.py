@@ -120,7 +120,7 @@ def test_an_honest_fix_takes_one_command_from_each_person_and_needs_no_reason(pe
         assert "! dan vetoed this version. Approving it overrides" in people.run(name, APPROVE, "yes").text
 
     assert "approved after a veto by you" in people.run("dan", "list").text
-    people.run("alice", "audit check")
+    assert "1 release despite a veto" in people.run("alice", "audit check", exit_code=3).text
 
 
 def test_files_are_unchanged_if_they_were_requested_before_a_persons_second_veto(people: CliOrg) -> None:
