@@ -19,6 +19,8 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 MAX_REPLY_SECONDS: Final = 5.0
 _MAX_IDLE_SECONDS: Final = POLL_SECONDS + MAX_REPLY_SECONDS
 """A holder that has not polled for this long is not running, so no attempt waits for its reply."""
+MAX_RESTART_SECONDS: Final = 20.0
+"""A holder that is absent for less time may only be restarting, or reconnecting to this coordinator."""
 
 
 @dataclass
@@ -47,6 +49,7 @@ class HolderMailboxes:
         """Set when a holder polls after an absence, so that waiting releases are tried again at once."""
         self._changed = Condition()
         self._started_at = time.monotonic()
+        self._reachable_since = self._started_at
         self._mailboxes: dict[str, _Mailbox] = {}
 
     def poll(self, agent: str, request: wire.PollSigningTaskRequest) -> "Future[wire.SigningTask]":
@@ -71,6 +74,17 @@ class HolderMailboxes:
         """Return the value that changes whenever a holder's operator accepts, or "" if it is not known."""
         with self._changed:
             return self._mailbox(agent).acceptance
+
+    def excuse_absences(self) -> None:
+        """Record that holders cannot poll this coordinator now, so the time until now is no one's absence."""
+        with self._changed:
+            self._reachable_since = time.monotonic()
+
+    def has_stopped(self, agent: str) -> bool:
+        """Return whether a holder has been absent for longer than a restart takes."""
+        with self._changed:
+            absent_since = max(self._mailbox(agent).polled_at, self._reachable_since)
+            return time.monotonic() - absent_since > MAX_RESTART_SECONDS
 
     def ask(self, agents: Mapping[str, str], task: wire.SigningTask) -> dict[str, wire.SigningReply]:
         """Send a task to the running holders, and return the unverified replies that arrive in time.

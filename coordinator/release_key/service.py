@@ -43,6 +43,10 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
     exporter = ReleaseExporter(context, partial(make_files, context, signer))
 
     def prepare() -> None:
+        # Holders poll only the active coordinator, so they would all seem stopped right after a takeover.
+        if not context.is_serving:
+            signer.mailboxes.excuse_absences()
+
         with context.log() as (state, _):
             exporter.acceptances = signer.acceptances(state)
         if signer.mailboxes.has_returned.is_set():
@@ -50,6 +54,7 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
             exporter.retry_now()
         if context.is_serving:
             signer.certify_keys(state)
+            signer.report_absent_holders(state)
 
     exporter.follow(stop, prepare)
 
@@ -73,7 +78,7 @@ def _wait_for_release_key(context: ServiceContext, stop: threading.Event) -> boo
 
 
 def _find_status(context: ServiceContext, sender: PolicySender, release: str) -> ReleaseKeyStatus:
-    """Answer ``GetReleaseKeyStatus`` about one release, or about every signature that is waiting."""
+    """Answer ``GetReleaseKeyStatus`` about one release, or about every key and signature that is waiting."""
     with context.log() as (state, history):
         key_ids = [key.key for key in threshold_keys_of(state.policy).values()]
         if release:

@@ -28,6 +28,8 @@ from quorumseal.threshold.frost import SigningRound, check_scalar, read_commitme
 
 CERTIFICATES: Final = "the public key files"
 """The name under which the signatures of the keys' OpenPGP certificates are stored and reported."""
+_HOLDERS: Final = "the key share holders"
+"""The name under which absent holders are reported."""
 _RETRY_SECONDS: Final = 10.0
 
 
@@ -69,6 +71,26 @@ class ThresholdSigner:
                     self._context.put_value(CERTIFICATES, key.key, signatures[message])
 
         self._certify_after = acceptances, time.monotonic() + _RETRY_SECONDS
+
+    def report_absent_holders(self, state: LogState) -> None:
+        """Report the holders that are stopped or unlisted, before a release has to wait for them."""
+        keys = threshold_keys_of(state.policy)
+        self._products.update(keys)
+        for product in self._products:
+            with reporting(self._context, _HOLDERS, product):
+                if key := keys.get(product):
+                    self._check_holders_present(key, state)
+
+    def _check_holders_present(self, key: ThresholdKey, state: LogState) -> None:
+        agents = _agents(key, state)
+        reasons = dict.fromkeys(key.holders - agents.keys(), HolderReason.UNLISTED)
+        for name, agent in agents.items():
+            if self.mailboxes.has_stopped(agent):
+                reasons[name] = HolderReason.NOT_RUNNING
+
+        # For a new key, ``certify_keys`` reports a fuller list, which includes the holders that refuse.
+        if reasons and self._context.get_value(CERTIFICATES, key.key) is not None:
+            _require_none(reasons)
 
     def sign(
         self, state: LogState, key: ThresholdKey, public: PublicKey, request: str, messages: Sequence[bytes]

@@ -272,7 +272,7 @@ def _awaited_holder_gauge(warnings: tuple[UserFacingError, ...]) -> GaugeMetricF
     waits = (warning for warning in warnings if isinstance(warning, HoldersAwaitedError))
     awaited = {(holder.name, holder.reason) for wait in waits for holder in wait.holders}
 
-    about = "1 for each key share holder that a signature is waiting for, by reason."
+    about = "1 for each key share holder that is stopped or that a signature is waiting for, by reason."
     family = GaugeMetricFamily("quorumseal_awaited_holder", about, labels=["holder", "reason"])
     for labels in sorted(awaited):
         family.add_metric(labels, 1)

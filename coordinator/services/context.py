@@ -179,7 +179,7 @@ class ServiceContext:
             return [proposal.proposal for proposal in load_membership(transaction).proposals.values()]
 
     def find_waiting(self, release: str = "") -> dict[str, tuple[AwaitedHolder, ...]]:
-        """Return the key share holders that one release, or else each reported signature, is waiting for.
+        """Return the holders that one release, or else each reported key and release, is waiting for.
 
         Without a release, this reads only memory, and omits the old releases that holders have refused.
         """

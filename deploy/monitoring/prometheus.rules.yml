@@ -42,7 +42,7 @@ groups:
         for: 60m
         labels: {severity: warning}
         annotations:
-          summary: "A signature has waited for the key share holder {{ $labels.holder }} for an hour: {{ $labels.reason }}."
+          summary: "A threshold key has waited for its holder {{ $labels.holder }} for an hour: {{ $labels.reason }}."
           action: "Ask the operator of {{ $labels.holder }} to run `quorumseal doctor` there. Bundles are not delayed."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealholderawaited"
       - alert: QuorumsealStatusFileLarge

@@ -6,7 +6,7 @@ from signer_agent.agent import Agent
 
 
 def fetch_waits(agent: Agent, release: str = "") -> list[HoldersAwaitedError]:
-    """Return what ``PRODUCT@VERSION`` is waiting for, or else what all signatures are waiting for."""
+    """Return what ``PRODUCT@VERSION``, or else every key and signature, is waiting for."""
     reported = agent.signing_report(release).waiting
     waiting = {subject: holders for subject, holders in reported.items() if release in ("", subject)}
     return describe_waits(waiting, "The coordinator reports that the")

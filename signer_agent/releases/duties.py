@@ -33,7 +33,7 @@ def read_unfinished(agent: Agent) -> list[ReleaseRecord]:
     versions = find_unfinished_versions(agent.state, agent.history, at=now())
     for release in sorted(opposed.union(report.unsigned, report.waiting)):
         product, _, version = release.partition("@")
-        if version:  # A name without a version stands for a new key's certificate.
+        if version:  # A name without a version stands for the product's key.
             ceremonies = ceremonies_in_any_case(agent.history, product, version)
             versions += [(product, ceremony.request.version) for ceremony in ceremonies]
     return agent.records(dict.fromkeys(versions))

@@ -218,7 +218,6 @@ def a_key_share_holder_stops(site: AlertHarness) -> Iterator[str]:
     eventually(lambda: not site.health()[1]["warnings"])
     site.watch()
     acme.stop("sec-1")
-    site.team.release("1.0")
     yield "is waiting for the key share holder sec-1 (not running)"
     acme.start("sec-1")
     yield ""

@@ -584,10 +584,10 @@ func (x *PollSigningTaskResponse) GetTask() *SigningTask {
 	return nil
 }
 
-// A key share holder that a signature is waiting for.
+// A key share holder that a key or a signature is waiting for.
 type AwaitedHolder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The release as "PRODUCT@VERSION", or only the product for the signature of the key's OpenPGP certificate.
+	// The release as "PRODUCT@VERSION", or only the product if its key is new or has an absent holder.
 	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The name of the holder.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
@@ -703,7 +703,7 @@ type GetReleaseKeyStatusResponse struct {
 	PolicyReceipts []*Envelope `protobuf:"bytes,1,rep,name=policy_receipts,json=policyReceipts,proto3" json:"policy_receipts,omitempty"`
 	// The signature of each threshold key's OpenPGP certificate, by the digest that identifies the key.
 	CertificateSignatures map[string][]byte `protobuf:"bytes,2,rep,name=certificate_signatures,json=certificateSignatures,proto3" json:"certificate_signatures,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The holders that signatures are waiting for.
+	// The holders that keys or signatures are waiting for.
 	AwaitedHolders []*AwaitedHolder `protobuf:"bytes,3,rep,name=awaited_holders,json=awaitedHolders,proto3" json:"awaited_holders,omitempty"`
 	// The releases that still lack their signature, as "PRODUCT@VERSION", for example because the release key
 	// refuses their approvals after a policy change. Releases that are older than their key are omitted.

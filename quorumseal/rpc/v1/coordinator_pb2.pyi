@@ -362,7 +362,7 @@ Global___PollSigningTaskResponse: _TypeAlias = PollSigningTaskResponse  # noqa: 
 
 @_typing.final
 class AwaitedHolder(_message.Message):
-    """A key share holder that a signature is waiting for."""
+    """A key share holder that a key or a signature is waiting for."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -370,7 +370,7 @@ class AwaitedHolder(_message.Message):
     NAME_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
     subject: _builtins.str
-    """The release as "PRODUCT@VERSION", or only the product for the signature of the key's OpenPGP certificate."""
+    """The release as "PRODUCT@VERSION", or only the product if its key is new or has an absent holder."""
     name: _builtins.str
     """The name of the holder."""
     reason: _builtins.str
@@ -456,7 +456,7 @@ class GetReleaseKeyStatusResponse(_message.Message):
 
     @_builtins.property
     def awaited_holders(self) -> _containers.RepeatedCompositeFieldContainer[Global___AwaitedHolder]:
-        """The holders that signatures are waiting for."""
+        """The holders that keys or signatures are waiting for."""
 
     @_builtins.property
     def unsigned_releases(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:

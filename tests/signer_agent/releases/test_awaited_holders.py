@@ -7,6 +7,7 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
+from quorumseal.messages.holders import describe_waits
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.rpc.transport import ReleaseKeyStatus
 from signer_agent.releases.awaited_holders import fetch_waits
@@ -54,10 +55,11 @@ def test_show_ignores_a_report_about_unknown_holders_or_another_release(
 
 @WITH_KEY
 def test_signatures_that_wait_for_the_same_cause_share_one_message(people: CliOrg) -> None:
-    report(people, {"widget": "dan", "widget@1.0": "dan", "widget@2.0": "bob dan", "gadget@1.0": "dan"})
+    same_cause = dict.fromkeys(["widget", "widget@1.0", "widget@3.0", "gadget@1.0"], "dan")
+    report(people, same_cause | {"widget@2.0": "bob dan"})
     waits = fetch_waits(people.agent_factory.synced("alice"))
     assert [wait.reason.partition(" signing of ")[2] for wait in waits] == [
-        "widget's public key files and widget 1.0 is waiting for the key share holder dan (not running)",
+        "widget 1.0 and widget 3.0 is waiting for the key share holder dan (not running)",
         "widget 2.0 is waiting for the key share holders bob (not running) and dan (not running)",
     ]
 
@@ -103,3 +105,17 @@ def test_fetch_says_once_that_the_signatures_are_missing(
     fetched = people.run("alice", "fetch widget@1.0").text
     assert fetched.count("waiting for the key share holder dan") == 1
     assert "not available yet" not in fetched
+
+
+@pytest.mark.parametrize(
+    ("subjects", "openings"),
+    [
+        ("widget", ["The key for widget is"]),
+        ("gadget widget", ["The keys for gadget and widget are"]),
+        ("gadget widget widget@1.0", ["The signing of widget 1.0 is", "The key for gadget is"]),
+    ],
+)
+def test_a_waiting_key_is_named_unless_one_of_its_releases_is(subjects: str, openings: list[str]) -> None:
+    stopped = [AwaitedHolder(name="dan", reason=HolderReason.NOT_RUNNING)]
+    waits = describe_waits(dict.fromkeys(subjects.split(), stopped))
+    assert [wait.reason.partition(" waiting for ")[0] for wait in waits] == openings
