@@ -44,6 +44,7 @@ def start(
         ("release-key create --product a", 2, "No trust file was specified"),
         ("release-key create --product a --product b", 2, "signs only one product"),
         ("verify x --trust t --trust=u", 2, "--trust was specified more than once"),
+        ("verify x --trust t --at=--", 2, "argument --at"),
         ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
     ],
 )
@@ -53,6 +54,20 @@ def test_help_version_and_incomplete_command_lines_print_guidance_with_the_right
     ran = run(tmp_path, *line.split())
     assert ran.exit == exit_code
     assert message in ran.text
+
+
+@pytest.mark.parametrize(
+    ("option", "answer"),
+    [
+        ("--status=--", (2, "usage.file")),
+        ("--bundle=--", (2, "usage.file")),
+        ("--version=--", (3, "release.other")),
+    ],
+)
+def test_two_hyphens_are_an_ordinary_value_of_an_option(
+    tmp_path: Path, option: str, answer: tuple[int, str]
+) -> None:
+    assert ConsumerDir(tmp_path).answer(f"widget.tar.gz {option}") == answer
 
 
 @pytest.mark.parametrize("name", COMMANDS)
