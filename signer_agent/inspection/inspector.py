@@ -13,10 +13,10 @@ import time
 
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.record.finding_types import Finding, arrange_findings, critical
+from quorumseal.record.finding_types import Finding, critical
 from signer_agent.inspection.contents.release_comparison import compare_release
 from signer_agent.inspection.evidence.evaluation import evaluate_evidence
-from signer_agent.inspection.findings import merge_findings
+from signer_agent.inspection.findings import summarize_findings
 from signer_agent.inspection.inspector_runner import (
     INSPECTED_CHECKS,
     MAX_INSPECTION_SECONDS,
@@ -50,7 +50,7 @@ def examine(inputs: InspectionInput, *, seconds: float = MAX_INSPECTION_SECONDS)
     except Exception as error:  # A malicious release may cause errors that we did not anticipate.
         findings.append(critical("not-compared", "Inspection failed with an error", [type(error).__name__]))
 
-    arranged = arrange_findings(merge_findings(findings))
+    arranged = summarize_findings(findings)
     failed = INSPECTED_CHECKS - passed
     return InspectionResult(findings=arranged, checks=passed, failed=failed)
 

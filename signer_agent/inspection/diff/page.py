@@ -42,8 +42,14 @@ class _FileLink(Frozen):
     """The position of the file's section in the diff, starting at 1."""
 
 
-def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], request: object = None) -> None:
-    """Write a page that only its owner can read. In a review, ``request`` is a ``RequestView``."""
+def write_page(
+    path: str, change: ReleaseDiff, findings: Sequence[Finding], request: object = None
+) -> tuple[Finding, ...]:
+    """Write a page that only its owner can read. In a review, ``request`` is a ``RequestView``.
+
+    Returns:
+        The findings of the diff, including any warning about files that do not fit on the page.
+    """
     known_codes = {finding.code for finding in findings if finding.is_warning}
     shown = fit_to_page(change)
     sections = shown.sections
@@ -68,6 +74,7 @@ def write_page(path: str, change: ReleaseDiff, findings: Sequence[Finding], requ
 
     with write_private_file(path, replace=True) as file:
         file.write(page)
+    return shown.findings
 
 
 def _group_by_package(sections: Sequence[Sequence[ChangedFile]]) -> dict[str, list[_FileLink]]:

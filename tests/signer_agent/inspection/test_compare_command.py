@@ -66,3 +66,47 @@ def test_a_character_that_ends_a_comment_stays_visible_in_the_line_under_a_warni
     )
     main(["compare", old, new])
     assert f"│ + #⟨U+{ord(character):04X}⟩spy" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("options", [[], ["--diff"]])
+def test_a_name_that_is_too_long_to_sign_is_a_warning_in_every_output(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], options: list[str]
+) -> None:
+    name = "/".join(["d" * 70] * 3) + "/logo.bin"
+    old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST, name: "\0\1"})
+    new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST, name: "\0\2"})
+    command = ["compare", old, new, *options]
+    message = "More files were not inspected than an approval can name"
+
+    assert main(command) == 3
+    headline, *lines = capsys.readouterr().out.splitlines()
+    assert headline.startswith("! ")
+    assert f"  ! {message}" in lines
+
+    assert main([*command, "--json"]) == 3
+    result = json.loads(capsys.readouterr().out)
+    assert result["has_warnings"] is True
+    first = result["findings"][0]
+    assert (first["severity"], first["message"]) == ("warning", message)
+    assert name in first["details"][0]
+
+    page = tmp_path / "page.html"
+    assert main([*command, "--html", str(page)]) == 3
+    assert "Found 1 warning." in page.read_text()
+    assert f"<b>{message}</b>" in page.read_text()
+
+
+@pytest.mark.parametrize("options", [[], ["--diff"]])
+def test_the_warning_about_a_full_page_counts_only_if_a_page_is_written(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], options: list[str]
+) -> None:
+    old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST, "notes.txt": ""})
+    new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST, "notes.txt": "a\n" * 19_900})
+    command = ["compare", old, new, *options, "--json"]
+    assert main(command) == 0
+    capsys.readouterr()
+
+    page = tmp_path / "page.html"
+    assert main([*command, "--html", str(page)]) == 3
+    assert "Found 1 warning." in page.read_text()
+    assert json.loads(capsys.readouterr().out)["findings"][0]["code"] == "page-full"
