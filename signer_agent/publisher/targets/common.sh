@@ -59,6 +59,32 @@ check_distinct_names() { # FILE...: Refuses files from different directories tha
     [ -z "$twice" ] || refuse "Several files are named $twice. Narrow the target's files in the policy."
 }
 
+# Prints a line for each difference, and fails if it cannot compare. Each approved name must be a regular file with the
+# approved bytes, and no other name may exist. BusyBox's diff cannot check that, because it exits with 0 if a
+# directory or a pipe has replaced a file.
+list_differences() ( # APPROVED-DIRECTORY SERVED-DIRECTORY [IGNORED-NAME]
+    local path name
+    shopt -s dotglob nullglob
+    ls "$1/" "$2/" >/dev/null || return # A pattern would treat an unreadable directory as an empty one.
+
+    for path in "$1"/*; do
+        name=${path##*/}
+        [ "$name" != "${3:-}" ] || continue
+        if [ -f "$2/$name" ]; then
+            cmp -s "$path" "$2/$name" && continue
+            [ $? = 1 ] || { echo "Could not compare $name." >&2 && return 1; }
+            echo "Files approved/$name and served/$name differ"
+        else
+            echo "Missing, or not a regular file: served/$name"
+        fi
+    done
+
+    for path in "$2"/*; do
+        name=${path##*/}
+        [[ $name = "${3:-}" || -e $1/$name ]] || printf 'Only in served: %q\n' "$name"
+    done
+)
+
 npm_tag() { # Prints the dist-tag of this release. Only the highest version may become "latest".
     if [ -n "${QUORUMSEAL_LATEST:-}" ]; then
         echo latest

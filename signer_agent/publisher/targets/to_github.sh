@@ -100,15 +100,14 @@ download_assets() { # Fills $served, and sets $unexpected to a line for each ass
     fi
 }
 
-compare() { # DIFF-OPTION...: Sets $differences to the ways in which the files and the tag are not the approved ones.
+compare() { # [IGNORED-NAME]: Sets $differences to the ways in which the files and the tag are not the approved ones.
     download_assets
     read_tag
     differences=$(
         [ "$tagged_commit" = "$approved_commit" ] || echo "The tag names the commit $tagged_commit"
         printf %s "$unexpected"
-        diff -q "$@" "$approved" "$served" || [ $? = 1 ]
+        list_differences "$approved" "$served" "$@"
     )
-    differences=${differences//"$scratch/"/}
 }
 
 collect_files() { # FILE...: Links the files and the bundle into $approved, and sets $approved_commit.
@@ -125,7 +124,7 @@ collect_files() { # FILE...: Links the files and the bundle into $approved, and 
                 "Release a new version without that file."
     done
     mkdir "$approved"
-    ln -s -t "$approved" -- "$@"
+    ln -s -- "$@" "$approved"
     ln -s "$QUORUMSEAL_BUNDLE" "$approved/$bundle"
 
     [ -f "$approved/git-commit.txt" ] ||
@@ -181,7 +180,7 @@ Delete it at GitHub now, and find out who changed it. Then release a new version
 
 complete_existing_release() {
     public="The release $TAG was already public."
-    compare --exclude="$bundle"
+    compare "$bundle"
     [ -z "$differences" ] || refuse_existing "$GH_REPO already serves $TAG" "$differences"
     # The files are the approved ones, but their bundle may be missing or belong to an earlier request.
     if cmp -s "$approved/$bundle" "$served/$bundle"; then

@@ -61,7 +61,7 @@ check_npm_version() {
     local installed oldest=10.5
     if [[ -n $stage && $action = publish ]]; then oldest=11.15; fi
     installed=$(run_node npm --version)
-    printf '%s\n' "$oldest" "$installed" | sort -V -C ||
+    printf '%s\n' "$oldest" "$installed" | sort -V -c 2>/dev/null ||
         fail "npm $installed is too old for this command, so install npm $oldest or later on the publisher."
 }
 

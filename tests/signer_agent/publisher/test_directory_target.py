@@ -2,6 +2,7 @@
 """Tests ``quorumseal-target directory``, and what all target scripts have in common."""
 
 import os
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,8 @@ import pytest
 from tests.ci.harness.runner import ROOT, put_program
 from tests.harness.host import SHELLCHECK, needs_shellcheck
 from tests.signer_agent.publisher.harness import REFUSED, run_program, run_target
+
+pytestmark = pytest.mark.usefixtures("system_and_busybox")
 
 BUNDLE = "widget@1.0.0.quorumseal.json"
 DELIVERED = {
@@ -63,6 +66,57 @@ def test_a_directory_with_other_files_is_neither_changed_nor_withdrawn(
     assert contents(site / "widget/1.0.0") == existing
 
 
+@pytest.mark.parametrize("name", ["a", ".hidden"])
+@pytest.mark.parametrize(
+    "create",
+    [Path.mkdir, os.mkfifo, lambda path: path.symlink_to("nowhere")],
+    ids=["directory", "pipe", "link"],
+)
+@pytest.mark.slow
+def test_an_entry_that_is_not_a_regular_file_is_refused(
+    tmp_path: Path, site: Path, files: list[Path], name: str, create: Callable[[Path], None]
+) -> None:
+    write(site, DELIVERED)
+    entry = site / "widget/1.0.0" / name
+    entry.unlink(missing_ok=True)
+    create(entry)
+    result = run_target(tmp_path, "directory", site, *files)
+    assert result.exit == REFUSED
+    assert f"{name}\nFind out who" in result.err
+
+
+@pytest.mark.parametrize("program", ["ls", "cmp"])
+@pytest.mark.slow
+def test_a_directory_that_cannot_be_compared_is_refused(
+    tmp_path: Path, site: Path, files: list[Path], program: str
+) -> None:
+    write(site, DELIVERED)
+    put_program(tmp_path, program, "exit 2")
+    path = f"{tmp_path}/programs:{os.environ['PATH']}"
+    assert run_target(tmp_path, "directory", site, *files, PATH=path).exit == REFUSED
+
+
+@pytest.mark.slow
+def test_a_directory_in_place_of_the_bundle_fails_the_delivery(
+    tmp_path: Path, site: Path, files: list[Path]
+) -> None:
+    existing = {"a": "a", "b": "b", f"{BUNDLE}/index.html": "other"}
+    write(site / "widget/1.0.0", existing)
+    assert run_target(tmp_path, "directory", site, *files).exit == 1
+    assert contents(site / "widget/1.0.0") == existing
+
+
+@pytest.mark.slow
+def test_a_directory_that_another_writer_creates_first_fails_the_delivery(
+    tmp_path: Path, site: Path, files: list[Path]
+) -> None:
+    release = site / "widget/1.0.0"
+    put_program(tmp_path, "sync", f'mkdir -p "{release}"; printf other >"{release}/a"')
+    path = f"{tmp_path}/programs:{os.environ['PATH']}"
+    assert run_target(tmp_path, "directory", site, *files, PATH=path).exit == 1
+    assert contents(site) == {"widget/1.0.0/a": "other"}
+
+
 @pytest.mark.parametrize("name", ["mac/b", BUNDLE])
 def test_two_files_with_one_name_are_refused(
     tmp_path: Path, site: Path, files: list[Path], name: str
@@ -98,6 +152,13 @@ def test_running_quorumseal_target_by_hand_prints_its_help(
     result = run_program(tmp_path, "quorumseal-target", *arguments)
     assert result.exit == code
     assert "only a publisher should run it" in result.text
+
+
+@pytest.mark.parametrize("system_and_busybox", ["busybox"], indirect=True)
+@pytest.mark.slow
+def test_the_busybox_fixture_changes_the_utilities_that_a_target_runs(tmp_path: Path) -> None:
+    (tmp_path / "startup").write_text("ln --help; exit")
+    assert "BusyBox" in run_target(tmp_path, "directory", BASH_ENV=str(tmp_path / "startup")).text
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@
 import json
 import os
 import re
+import shutil
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,11 +12,12 @@ from typing import Final
 
 import pytest
 
+from tests.ci.harness.runner import put_program
 from tests.harness.process_org import CommandResult
 from tests.signer_agent.publisher.fake_github import COMMIT, REPOSITORY, FakeGitHub, running_github
 from tests.signer_agent.publisher.harness import PASSWORD, REFUSED, path_with_old, run_program, run_target
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("system_and_busybox")]
 
 FILES: Final = {"widget.tar.gz": b"widget", "git-commit.txt": f"{COMMIT}\n".encode()}
 BUNDLE: Final = "widget@1.0.0.quorumseal.json"
@@ -149,6 +151,22 @@ def test_a_draft_that_serves_other_bytes_is_not_published(
 ) -> None:
     github.intercept = lambda request: (200, b"evil") if request.endswith(f"/assets/{name}") else None
     check_result(target.deliver(), 1, f"served/{name} differ", "published nothing")
+    assert github.public_files() is None
+
+
+def test_a_download_that_is_not_a_regular_file_is_not_delivered(target: Target, github: FakeGitHub) -> None:
+    github.add(DELIVERED)
+    replace_file = 'rm "$5/widget.tar.gz" && mkdir "$5/widget.tar.gz"'
+    script = f'"{shutil.which("gh")}" "$@" || exit; [ "$2" != download ] || {{ {replace_file}; }}'
+    put_program(target.home, "gh", script)
+    result = target.deliver(PATH=f"{target.home}/programs:{os.environ['PATH']}")
+    check_result(result, REFUSED, "not a regular file: served/widget.tar.gz")
+
+
+def test_a_draft_that_cannot_be_compared_is_not_published(target: Target, github: FakeGitHub) -> None:
+    put_program(target.home, "cmp", "exit 2")
+    result = target.deliver(PATH=f"{target.home}/programs:{os.environ['PATH']}")
+    check_result(result, 1, "Could not compare")
     assert github.public_files() is None
 
 

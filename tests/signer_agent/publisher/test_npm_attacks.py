@@ -25,7 +25,7 @@ from tests.signer_agent.publisher.harness import (
     running_verdaccio,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("busybox")]
 INSTALLERS: Final = ("npm", "pnpm", "yarn")
 FORGED: Final = {"dependencies": {"pad": "npm:evil@1.0.0"}, "optionalDependencies": {"pad": "^1.0.0"}}
 """Merging these tables gives the approved dependency, but pnpm installs the attacker's package."""

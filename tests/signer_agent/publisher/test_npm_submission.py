@@ -23,7 +23,7 @@ from tests.signer_agent.publisher.harness import (
 )
 from tests.signer_agent.publisher.scanning_registry import ScanningRegistry, answer, scanning_registry
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("busybox")]
 NAME = "@acme/widget"
 SCAN_SECONDS = 55 * 60
 ABSENT = 66

@@ -25,7 +25,7 @@ from tests.signer_agent.publisher.harness import (
     running_verdaccio,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("busybox")]
 
 
 def link(name: str, target: str) -> bytes:
