@@ -1,4 +1,4 @@
-# Fails unless a quorum approved the files. It reads nothing from the released commit, so the job needs no checkout.
+# Fails unless a quorum approved the files. It relies on nothing in the released commit, so the job needs no checkout.
 # deploy/github-action/build puts verify.sh and the Go verifier in the same directory as this file. Add your trust.json there.
 name: Verify a quorum's approval
 description: Fail unless a quorum approved these files, and report who approved them

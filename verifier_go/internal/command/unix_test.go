@@ -5,6 +5,7 @@
 package command
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"syscall"
@@ -19,6 +20,38 @@ func TestPipesAndDevicesAreRefusedWithoutWaiting(t *testing.T) {
 		expect(t, 2, "not a regular file", "widget.tar.gz", "--status", special)
 	}
 	expect(t, 2, "not a regular file", ".")
+}
+
+func TestAnAdjacentStatusThatIsNoDocumentStopsVerificationOnlyIfItIsTheSource(t *testing.T) {
+	for name, create := range map[string]func() error{
+		"pipe":          func() error { return syscall.Mkfifo("status.json", 0o600) },
+		"device":        func() error { return os.Symlink("/dev/zero", "status.json") },
+		"directory":     func() error { return os.Mkdir("status.json", 0o700) },
+		"dangling link": func() error { return os.Symlink("nowhere", "status.json") },
+		"link loop":     func() error { return os.Symlink("status.json", "status.json") },
+		"64 GiB": func() error {
+			return errors.Join(os.WriteFile("status.json", nil, 0o600), os.Truncate("status.json", 64<<30))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enter(t, good)
+			must(t, os.Rename("status.json", "trust.status.json"))
+			must(t, create())
+
+			expect(t, 7, "[status.unreadable]", "widget.tar.gz")
+			expect(t, 0, "✓ Verified", "widget.tar.gz", "--status", "trust.status.json")
+			addToTrust(t, statusURL)
+			expect(t, 0, "✓ Verified", "widget.tar.gz")
+		})
+	}
+}
+
+func TestAnAdjacentLinkToARevokingStatusRefusesARelease(t *testing.T) {
+	enter(t, revokedByAdjacent)
+	must(t, os.Rename("status.json", "target.json"))
+	must(t, os.Symlink("target.json", "status.json"))
+
+	expect(t, 4, "[release.revoked]", "widget.tar.gz", "--status", "named.json")
 }
 
 func TestNoLinkHidesAFileInADirectory(t *testing.T) {
