@@ -61,16 +61,17 @@ check_distinct_names() { # FILE...: Refuses files from different directories tha
 
 # Prints a line for each difference, and fails if it cannot compare. Each approved name must be a regular file with the
 # approved bytes, and no other name may exist. BusyBox's diff cannot check that, because it exits with 0 if a
-# directory or a pipe has replaced a file.
+# directory or a pipe has replaced a file. A symbolic link could lead other readers to other bytes.
 list_differences() ( # APPROVED-DIRECTORY SERVED-DIRECTORY [IGNORED-NAME]
     local path name
     shopt -s dotglob nullglob
     ls "$1/" "$2/" >/dev/null || return # A pattern would treat an unreadable directory as an empty one.
+    [ ! -L "$2" ] || echo "The served directory is a symbolic link"
 
     for path in "$1"/*; do
         name=${path##*/}
         [ "$name" != "${3:-}" ] || continue
-        if [ -f "$2/$name" ]; then
+        if [[ -f $2/$name && ! -L $2/$name ]]; then
             cmp -s "$path" "$2/$name" && continue
             [ $? = 1 ] || { echo "Could not compare $name." >&2 && return 1; }
             echo "Files approved/$name and served/$name differ"

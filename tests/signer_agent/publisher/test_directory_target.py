@@ -85,6 +85,17 @@ def test_an_entry_that_is_not_a_regular_file_is_refused(
     assert f"{name}\nFind out who" in result.err
 
 
+@pytest.mark.parametrize("name", ["widget/1.0.0/a", "widget/1.0.0"])
+@pytest.mark.slow
+def test_a_link_to_the_approved_bytes_is_refused(
+    tmp_path: Path, site: Path, files: list[Path], name: str
+) -> None:
+    write(site, DELIVERED)
+    elsewhere = (site / name).rename(tmp_path / "elsewhere")
+    (site / name).symlink_to(elsewhere)
+    assert run_target(tmp_path, "directory", site, *files).exit == REFUSED
+
+
 @pytest.mark.parametrize("program", ["ls", "cmp"])
 @pytest.mark.slow
 def test_a_directory_that_cannot_be_compared_is_refused(
