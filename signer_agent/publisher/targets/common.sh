@@ -66,7 +66,6 @@ list_differences() ( # APPROVED-DIRECTORY SERVED-DIRECTORY [IGNORED-NAME]
     local path name
     shopt -s dotglob nullglob
     ls "$1/" "$2/" >/dev/null || return # A pattern would treat an unreadable directory as an empty one.
-    [ ! -L "$2" ] || echo "The served directory is a symbolic link"
 
     for path in "$1"/*; do
         name=${path##*/}

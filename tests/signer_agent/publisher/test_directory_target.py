@@ -85,7 +85,7 @@ def test_an_entry_that_is_not_a_regular_file_is_refused(
     assert f"{name}\nFind out who" in result.err
 
 
-@pytest.mark.parametrize("name", ["widget/1.0.0/a", "widget/1.0.0"])
+@pytest.mark.parametrize("name", ["widget/1.0.0/a", "widget/1.0.0", "widget"])
 @pytest.mark.slow
 def test_a_link_to_the_approved_bytes_is_refused(
     tmp_path: Path, site: Path, files: list[Path], name: str
@@ -94,6 +94,14 @@ def test_a_link_to_the_approved_bytes_is_refused(
     elsewhere = (site / name).rename(tmp_path / "elsewhere")
     (site / name).symlink_to(elsewhere)
     assert run_target(tmp_path, "directory", site, *files).exit == REFUSED
+
+
+@pytest.mark.parametrize("name", ["widget/1.0.0", "widget"])
+@pytest.mark.slow
+def test_a_dangling_link_is_not_reported_as_removed(tmp_path: Path, site: Path, name: str) -> None:
+    (site / name).parent.mkdir(exist_ok=True)
+    (site / name).symlink_to("nowhere")
+    assert run_target(tmp_path, "directory", "--withdraw", site).exit == REFUSED
 
 
 @pytest.mark.parametrize("program", ["ls", "cmp"])
