@@ -27,9 +27,11 @@ def test_approve_loads_no_reader_of_archives_or_reports(team: ProcessOrg) -> Non
     team.environment["PYTHONVERBOSE"] = "1"
     loaded = set(re.findall(r"(?m)^import '([\w.]+)'", team.run("carol", "approve widget@1.0 --yes").err))
     assert "signer_agent.replica.witness" in loaded
-    # These modules only start and limit the child processes that read untrusted files.
-    starters = {"child_process", "diff_display", "image_lookup", "inspector_runner", "time_limits"}
-    assert {name.split(".")[2] for name in loaded if name.startswith("signer_agent.inspection.")} <= starters
+    # These modules only start and limit the child processes that read untrusted files, or hold their results.
+    starters = {"child_process", "diff_display", "inspector_runner", "time_limits"}
+    starters |= {"images", "images.download", "images.lookup", "images.model", "images.settings"}
+    prefix = "signer_agent.inspection."
+    assert {name.removeprefix(prefix) for name in loaded if name.startswith(prefix)} <= starters
     assert not loaded & UNWANTED
     assert not loaded & UNRELATED_FEATURES
     assert not loaded & {"quorumseal.kernel.verifier", "quorumseal.rules.proposals"}

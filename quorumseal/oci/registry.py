@@ -353,7 +353,8 @@ class Repository:
                 for chunk in chunks:
                     max_bytes -= len(chunk)
                     if max_bytes < 0:
-                        raise HttpRequestError("the layer is larger than the image's manifest declares")
+                        reason = f"{self} sent a layer that is larger than the image's manifest declares"
+                        raise ImageError("image.mismatch", reason)
                     write(chunk)
             return response
         except HttpRequestError as reason:

@@ -26,7 +26,7 @@ from signer_agent.releases.release_argument import (
 from signer_agent.review.approval import ApprovalOptions, ConsentOptions, add_consent_options, approved_roles
 from signer_agent.review.approving import approve, choose_next
 from signer_agent.review.emergency import is_awaited
-from signer_agent.review.local_artifacts import ArtifactSources
+from signer_agent.review.local_artifacts import ArtifactSources, add_layers_option
 
 ABOUT: Final = """\
 Review a release and sign your approval. Quorumseal compares your own copies of
@@ -53,25 +53,31 @@ class Options(AgentOptions, ConsentOptions, RequestIdOption):
 
     release: str | None
     files: list[str]
+    no_layers: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("release", nargs="?", metavar="RELEASE", help="the release, as PRODUCT@VERSION")
     add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
+    add_layers_option(parser)
     add_request_option(parser)
     add_consent_options(parser, reason_help="why you accept the warnings, or another comment")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
+    sources = ArtifactSources(
+        paths=tuple(options.files),
+        is_exclusive=bool(options.yes and options.files),
+        skips_layers=options.no_layers,
+    )
     if options.release is None:
         _check_queue_options(options)
         with open_context(options) as context:
-            return _approve_waiting(context, ApprovalOptions.of(options))
+            return _approve_waiting(context, sources, ApprovalOptions.of(options))
 
     release = parse_release(options.release)
-    sources = ArtifactSources(paths=tuple(options.files), is_exclusive=bool(options.yes and options.files))
     with open_context(options) as context:
         return approve(context, _choose(context, release, options), sources, ApprovalOptions.of(options))
 
@@ -83,7 +89,7 @@ def _check_queue_options(options: Options) -> None:
         raise UserFacingError("usage.arguments", reason, "Give the release, such as widget@1.0.")
 
 
-def _approve_waiting(context: CommandContext, choices: ApprovalOptions) -> int:
+def _approve_waiting(context: CommandContext, sources: ArtifactSources, choices: ApprovalOptions) -> int:
     """Go through the release requests that wait for the signer now, and ignore any that arrive later."""
     queue = build_queue(_find_waiting_releases(context))
     groups_at_start = {release: context.open_groups(release) for release in queue}
@@ -91,7 +97,7 @@ def _approve_waiting(context: CommandContext, choices: ApprovalOptions) -> int:
     def approve_one(release: ReleaseId) -> int:
         current = {ceremony.request.digest: ceremony for ceremony in context.ceremonies(release)}
         group = [current[ceremony.request.digest] for ceremony in select_only_group(groups_at_start[release])]
-        return approve(context, group, ArtifactSources(), choices)
+        return approve(context, group, sources, choices)
 
     return run_queue(context, queue, approve_one)
 

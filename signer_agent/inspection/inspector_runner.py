@@ -20,6 +20,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding, critical
 from quorumseal.statements.sbom_files import SBOM_CHECK, is_sbom
 from signer_agent.inspection.child_process import run_worker
+from signer_agent.inspection.images.model import LocalImage
 from signer_agent.inspection.time_limits import extra_seconds_for_files
 
 MAX_INSPECTION_SECONDS: Final = 120.0
@@ -83,6 +84,8 @@ class InspectionInput(JsonObject):
     requester: str
     at: datetime
     artifacts: tuple[LocalFile, ...]
+    images: tuple[LocalImage, ...] = ()
+    """The contents of the images among the ``artifacts``, each with its counterpart in the baseline."""
     evidence: tuple[LocalFile, ...] = ()
     checks: frozenset[Name] = frozenset()
     """The checks that the policy's rule requires of any role, including checks that the request waives."""
@@ -129,7 +132,13 @@ class InspectionResult(JsonObject):
 def extra_seconds_for(inputs: InspectionInput) -> float:
     """Return the time that the files of a release and its baseline add to a worker's time limit."""
     earlier = inputs.baseline.artifacts if inputs.baseline else ()
-    return extra_seconds_for_files(file.path for file in (*inputs.artifacts, *earlier) if file.path)
+    paths = [file.path for file in (*inputs.artifacts, *earlier) if file.path]
+
+    layer_paths = set[str]()
+    for image in inputs.images:
+        for platform in (*image.platforms, *(image.earlier_platforms or ())):
+            layer_paths.update(layer.path for layer in platform.layers or () if layer.path)
+    return extra_seconds_for_files([*paths, *layer_paths])
 
 
 def inspect(inputs: InspectionInput, *, max_seconds: float = MAX_INSPECTION_SECONDS) -> InspectionResult:

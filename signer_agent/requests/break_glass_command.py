@@ -221,8 +221,7 @@ def _join(
     else:
         choices = replace(choices, reason=None)
 
-    sources = ArtifactSources(paths=(*options.files, *options.sbom))
-    return approve(context, group, sources, choices)
+    return approve(context, group, options.sources, choices)
 
 
 def _escalate(
@@ -246,7 +245,7 @@ def _escalate(
     check_required_sbom(agent.state.policy, to_ratify, Action.RELEASE)
     check_required_sbom(agent.state.policy, draft.request, Action.BREAK_GLASS)
 
-    plan = _plan_regular(agent, regular, params, files)
+    plan = _plan_regular(agent, regular, params, files, options.sources)
     check_files_are_proved(plan.review)
     review = review_request(agent, draft.request, plan.files, params.evidence, regular=plan.review)
     review = without_replaced(review, params)
@@ -296,12 +295,16 @@ def _escalate(
 
 
 def _plan_regular(
-    agent: Agent, regular: CeremonyState | None, params: RequestParams, files: LocalArtifacts | None
+    agent: Agent,
+    regular: CeremonyState | None,
+    params: RequestParams,
+    files: LocalArtifacts | None,
+    sources: ArtifactSources,
 ) -> _RegularPlan:
     """Review the open regular request, or else draft and review a new one."""
     if regular is not None:
         if files is None:
-            review = review_ceremony(agent, regular, ArtifactSources())
+            review = review_ceremony(agent, regular, sources)
         else:
             review = review_request(agent, regular.request, files, read_evidence(agent, regular))
         return _RegularPlan(files=review.files, review=review)
@@ -311,7 +314,7 @@ def _plan_regular(
         draft = draft_request(agent, replace(params, action=Action.RELEASE, deadline=None), at=now())
         check_new_request(agent, params, draft.request)
         review = review_request(agent, draft.request, files, params.evidence)
-        return _RegularPlan(files=files, review=without_replaced(review, params), draft=draft)
+        return _RegularPlan(files=review.files, review=without_replaced(review, params), draft=draft)
     except QuorumsealError as error:
         return _RegularPlan(files=files, obstacle=explain(error).reason)
 

@@ -26,7 +26,8 @@ from signer_agent.review.review import Review
 def show_release_diff(context: CommandContext, review: Review, *, as_json: bool = False) -> object:
     """Display the diff, or with ``as_json``, return the value of ``diff`` for the JSON output."""
     if as_json:
-        return {"files": plain(read_release_diff(context, review).files)}
+        diff = read_release_diff(context, review)
+        return {"files": plain([*diff.files, *diff.summarized_files])}
 
     stream = sys.stderr if context.as_json else sys.stdout
     style = detect_output_style(stream, os.environ)

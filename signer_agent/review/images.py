@@ -4,17 +4,18 @@
 The registry is queried during every review, because a tag can be moved to a different image at any time.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding, critical, unchecked, warning
-from quorumseal.statements.image_file_split import RequestedImage, images_in
+from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, images_in
+from quorumseal.statements.notes import Unreadable
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.inspection.image_lookup import ImageDescription, ImageQuery, describe
+from signer_agent.inspection.images.lookup import ImageDescription, ImageQuery, describe
 from signer_agent.releases.release_history import find_baseline
 
 _OTHER_IMAGE: Final = "does not match the image in the request"
@@ -25,6 +26,17 @@ class ResolvedImage(Frozen):
 
     requested: RequestedImage
     described: ImageDescription
+    registries: tuple[str, ...] | None = None
+    """The setting that limits which servers are contacted for it, or None if the user typed its address."""
+    earlier_query: ImageQuery | None = None
+    """Where its counterpart in the baseline may be. This is None without one, or before the search."""
+    earlier: ImageDescription | None = None
+    """The result of that query."""
+
+    @property
+    def query(self) -> ImageQuery:
+        """The query for exactly the requested image, even if its tag moves."""
+        return ImageQuery(address=self.requested.pinned, registries=self.registries)
 
     @property
     def matches(self) -> bool:
@@ -53,22 +65,79 @@ def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
 
 
 def describe_requested_images(agent: Agent, request: Request) -> tuple[ResolvedImage, ...]:
-    """Describe how a request's images differ from the baseline's, contacting only allowed registries."""
+    """Look up a request's images and their counterparts, contacting only allowed registries."""
     images = images_in(request.artifacts)
     if not images:
         return ()
 
-    baseline = find_baseline(agent, request)
-    baseline_artifacts = baseline.request.artifacts if baseline else ()
-    before = {image.name: image.digest for image in images_in(baseline_artifacts)}
-
     allowed = agent.settings.registries
-    queries = [
-        ImageQuery(address=image.address, name=image.name, before=before.get(image.name), registries=allowed)
+    queries = [ImageQuery(address=image.address, name=image.name, registries=allowed) for image in images]
+    earlier_queries = _query_counterparts(agent, request, allowed)
+
+    # One process looks up all of them, because starting it takes longer than most lookups.
+    described = describe([*queries, *earlier_queries.values()])
+    pairs = zip(images, described, strict=False)
+    resolved = [ResolvedImage(requested=image, described=found, registries=allowed) for image, found in pairs]
+    return _with_counterparts(resolved, earlier_queries, described[len(images) :])
+
+
+def add_counterparts(
+    agent: Agent, request: Request, images: Sequence[ResolvedImage]
+) -> tuple[ResolvedImage, ...]:
+    """Look up the counterparts of the images that a requester typed. Other images already have theirs."""
+    typed = [f"{IMAGE_SCHEME}{image.requested.repository}" for image in images if image.registries is None]
+    earlier_queries = (
+        _query_counterparts(agent, request, (*agent.settings.registries, *typed)) if typed else {}
+    )
+    if not earlier_queries:
+        return tuple(images)
+    return _with_counterparts(images, earlier_queries, describe(list(earlier_queries.values())))
+
+
+def _query_counterparts(agent: Agent, request: Request, allowed: tuple[str, ...]) -> dict[str, ImageQuery]:
+    """Return a query for each image's counterpart in the baseline, by the name of the new image.
+
+    The approved digest identifies the counterpart, so any repository can serve it. A staging repository is
+    often cleaned up, so the destinations are tried too.
+    """
+    baseline = find_baseline(agent, request)
+    if baseline is None:
+        return {}
+
+    images = images_in(request.artifacts)
+    earlier = {image.name: image for image in images_in(baseline.request.artifacts)}
+    if len(images) == len(earlier) == 1:  # A release's only image may have moved to another repository.
+        earlier = dict(zip([images[0].name], earlier.values(), strict=True))
+
+    settings = agent.state.settings
+    targets = () if isinstance(settings, Unreadable) else settings.targets_of(request.product)
+
+    queries = {}
+    for image in images:
+        if old := earlier.get(image.name):
+            staging = [old.repository, image.repository]
+            destinations = [
+                str(target.location).removeprefix("oci:") for target in targets if target.staging in staging
+            ]
+            address, *others = (f"{place}@{old.digest}" for place in dict.fromkeys(staging + destinations))
+            queries[image.name] = ImageQuery(
+                address=address, fallbacks=tuple(others), name=old.name, registries=allowed
+            )
+    return queries
+
+
+def _with_counterparts(
+    images: Sequence[ResolvedImage], queries: Mapping[str, ImageQuery], described: Sequence[ImageDescription]
+) -> tuple[ResolvedImage, ...]:
+    descriptions = dict(zip(queries, described, strict=True))
+    return tuple(
+        replace(
+            image,
+            earlier_query=queries.get(image.requested.name),
+            earlier=descriptions.get(image.requested.name),
+        )
         for image in images
-    ]
-    pairs = zip(images, describe(queries), strict=True)
-    return tuple(ResolvedImage(requested=image, described=described) for image, described in pairs)
+    )
 
 
 def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other: str) -> Iterator[Finding]:
@@ -84,7 +153,6 @@ def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other
         else:
             message = "The image matches the request, but comes from a registry that the requester chose"
             yield unchecked("in-registry", message, (address,))
-            yield from image.described.findings
 
 
 def check_images(images: Sequence[ResolvedImage], reject_command: str | None) -> None:

@@ -2,25 +2,30 @@
 """Finds or downloads the signer's copies of a release's files, and checks their hashes."""
 
 import os
+from argparse import ArgumentParser
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.artifacts.local_copies import HashedFile, check_not_manifest, find_artifacts
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
-from quorumseal.record.finding_types import Finding, critical, unchecked, warning
+from quorumseal.record.finding_types import FILES_MISSING, Finding, critical, unchecked, warning
 from quorumseal.record.severity import Severity
+from quorumseal.statements.image_file_split import files_in
 from quorumseal.statements.sbom_files import HOW_TO_EXEMPT, exempt_sboms_in, is_sbom, sboms_in
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentSettings
+from signer_agent.inspection.images.model import LocalImage
+from signer_agent.review.image_layers import gather_layers
 from signer_agent.review.images import (
     ResolvedImage,
+    add_counterparts,
     check_images,
     describe_requested_images,
     findings_from_images,
@@ -28,7 +33,6 @@ from signer_agent.review.images import (
 from signer_agent.review.sboms import check_sboms
 from signer_agent.review.stored_artifacts import download_stored
 
-FILES_MISSING: Final = "files-missing"
 OTHER_BYTES: Final = "other-bytes"
 
 
@@ -38,6 +42,14 @@ class ArtifactSources(Frozen):
     paths: tuple[str, ...] = ()
     is_exclusive: bool = False
     """Whether all but exempt SBOMs must come from ``paths``, because a script named what it approves."""
+    skips_layers: bool = False
+    """Whether the signer has chosen not to download and inspect the layers of images."""
+
+    @property
+    def arguments(self) -> str:
+        """What a suggested command needs after its release, so that it looks at the same things."""
+        words = [*map(shell_quote, self.paths), *(["--no-layers"] if self.skips_layers else [])]
+        return "".join(f" {word}" for word in words)
 
 
 class LocalArtifacts(Frozen):
@@ -47,6 +59,9 @@ class LocalArtifacts(Frozen):
     not_downloaded: str | None = None
     """A message that explains why missing files were not downloaded."""
     images: tuple[ResolvedImage, ...] = ()
+    skips_layers: bool = False
+    image_contents: tuple[LocalImage, ...] = ()
+    """The settings and layers of ``images``, which ``add_image_contents`` provides."""
 
 
 def default_directories(settings: AgentSettings) -> list[str]:
@@ -77,12 +92,36 @@ def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> Lo
     missing_files = [subject for subject in missing if not subject.uri]
     stored, failure = download_stored(agent, request, missing_files, "Downloading file")
     images = describe_requested_images(agent, request)
-    return LocalArtifacts(hashed=(*hashed, *stored), not_downloaded=failure, images=images)
+    return LocalArtifacts(
+        hashed=(*hashed, *stored), not_downloaded=failure, images=images, skips_layers=sources.skips_layers
+    )
+
+
+def add_image_contents(files: LocalArtifacts, request: Request, agent: Agent) -> LocalArtifacts:
+    """Download the layers of a request's images and of their counterparts, unless that has been done."""
+    if files.image_contents or not files.images:
+        return files
+
+    contents = gather_layers(
+        add_counterparts(agent, request, files.images),
+        agent.home.downloads_directory,
+        has_files=bool(files_in(request.artifacts)),
+        skips_layers=files.skips_layers,
+    )
+    return replace(files, image_contents=contents)
+
+
+def add_layers_option(parser: ArgumentParser) -> None:
+    """Add ``--no-layers`` to a command that reviews a release."""
+    help_text = "do not download or inspect the layers of images"
+    parser.add_argument("--no-layers", action="store_true", help=help_text)
 
 
 def findings_from_files(request: Request, files: LocalArtifacts, policy: Policy) -> Iterator[Finding]:
     """Yield findings that say whether each file and image is available and matches the request."""
     yield from findings_from_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
+    for image in files.image_contents:
+        yield from image.problems
 
     differing = [file for file in files.hashed if not file.matches]
     if differing:

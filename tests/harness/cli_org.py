@@ -37,9 +37,9 @@ def check_findings_shown(findings: Sequence[Finding], screen: str) -> None:
     """Assert that a screen shows these findings, however it wraps them. A long list may be counted."""
     unwrapped = re.sub(r"[\s│]", "", screen)
     for finding in findings:
-        expected = [finding.message, *finding.excerpt]
-        if finding.more_text:
-            expected += [finding.more_text, "To list all names"]
+        expected = [finding.message, *finding.details]
+        if finding.more_text and finding.more_text in screen:
+            expected = [finding.message, *finding.excerpt, "To list all names"]
 
         for text in expected:
             escaped = visible(text.replace("\n", " "))

@@ -11,8 +11,8 @@ from quorumseal.oci.referrers import push_attachment
 from quorumseal.statements.image_file_split import images_in
 from quorumseal.verification.images import BUNDLE_TYPE
 from signer_agent.home.home import trust_text
-from signer_agent.inspection.image_lookup import ImageQuery
-from signer_agent.inspection.image_lookup_worker import describe_all
+from signer_agent.inspection.images.lookup import ImageQuery
+from signer_agent.inspection.images.lookup_worker import describe_all
 from tests.harness.documents import MINUTE
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import InMemoryOrg

@@ -10,6 +10,7 @@ from quorumseal.oci.image_parser import INDEX, MANIFEST
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.oci.fake_registry import FakeRegistry
+from tests.signer_agent.inspection.archives import entry, tar
 
 _LAYER = "application/vnd.oci.image.layer.v1.tar"
 _CONFIG = "application/vnd.oci.image.config.v1+json"
@@ -56,7 +57,7 @@ def small_image(
 ) -> SmallImage:
     """Build an image. The mappings add or override fields of the generated documents.
 
-    Without ``layers``, its only one holds no files.
+    Without ``layers``, its only one holds one text file.
     """
     blobs = list[bytes]()
     manifests = list[FetchedManifest]()
@@ -64,7 +65,7 @@ def small_image(
     for name in platforms:
         system, _, architecture = name.partition("/")
         platform = {"os": system, "architecture": architecture}
-        layered = layers or [f"the files of widget {version} for {name}".encode()]
+        layered = layers or [tar(entry("about", f"widget {version} for {name}\n"))]
         made = json_of(
             {
                 **platform,

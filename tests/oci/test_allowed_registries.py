@@ -50,7 +50,7 @@ def test_a_review_contacts_no_registry_that_the_approver_has_not_allowed(
 
 
 @pytest.mark.inspected
-def test_the_review_of_an_image_reads_no_layer_and_says_so_without_a_warning(
+def test_the_review_of_an_image_reads_its_layers_where_it_was_typed_or_allowed(
     people: CliOrg, registry: FakeRegistry
 ) -> None:
     IMAGE.place(registry, "1.0")
@@ -58,8 +58,8 @@ def test_the_review_of_an_image_reads_no_layer_and_says_so_without_a_warning(
     _allow(people, "carol", f"oci://{registry.host}")
     requested = people.run("alice", f"request widget@1.0 --image {registry.host}/widget:1.0 --yes")
     for shown in (requested, people.run("carol", "approve widget@1.0 --yes")):
-        assert "? The contents of container images were not inspected" in shown.text
-    assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" not in dict(registry.heard)
+        assert "· 2 files, 3 bytes" in shown.text
+    assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" in dict(registry.heard)
 
 
 @pytest.mark.parametrize("via", ["redirect", "token realm"])

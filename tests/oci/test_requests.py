@@ -6,8 +6,8 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.oci.image import hash_of
 from quorumseal.statements.image_file_split import digest_text
-from signer_agent.inspection.image_lookup import ImageQuery, describe
-from signer_agent.inspection.image_lookup_worker import describe_all
+from signer_agent.inspection.images.lookup import ImageQuery, describe
+from signer_agent.inspection.images.lookup_worker import describe_all
 from tests.harness.cli_org import CliOrg
 from tests.oci.fake_registry import FakeRegistry, Reply, small_registry
 from tests.oci.small_image import small_image
@@ -32,7 +32,7 @@ def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_comm
     names = [subject.name for subject in people.ceremony_states()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
     shown = people.run("alice", "review widget@1.0").text
-    for part in ("widget, linux/arm64", "User: 1000"):
+    for part in ("Settings that control how a container starts", "User: 1000"):
         assert part in shown
     assert f"Images │ {address}" in people.run("alice", "approve widget@1.0 --yes").text
     people.run("carol", "approve widget@1.0 --yes")
@@ -127,7 +127,7 @@ def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(
         for fake_registry in (registry, second)
     ]
     for worker in ("no.such.module", "this"):
-        monkeypatch.setattr("signer_agent.inspection.image_lookup._WORKER", worker)
+        monkeypatch.setattr("signer_agent.inspection.images.lookup._WORKER", worker)
         assert {
             description.failure and description.failure.is_unavailable for description in describe(wanted)
         } == {True}

@@ -17,7 +17,7 @@ from quorumseal.oci.credentials import _run_helper
 from quorumseal.terminal.screen import Screen, progress_meter
 from quorumseal.terminal.status_line import STATUS_LINE
 from signer_agent.inspection.diff_display import show_in_pager
-from signer_agent.inspection.image_lookup import ImageQuery, describe
+from signer_agent.inspection.images.lookup import ImageQuery, describe
 from tests.harness.waiting import eventually
 
 ERASE = "\r\x1b[K"

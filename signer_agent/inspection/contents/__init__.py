@@ -6,7 +6,10 @@ then reads both into an ``inventory``, which describes the files inside an artif
 ``changes`` on the two inventories. ``changed_files`` lists the files that differ, and names those that the
 diff cannot show. ``chunk_names`` tells it which files a JavaScript bundler has only renamed.
 ``added_and_removed`` chooses the added and removed files that an approval names, and ``file_counts`` sums up
-the whole release. The contents of container images are not inspected.
+the whole release.
+
+Each platform of a container image is one more package. ``image_file_system`` applies its layers, and
+``image_comparison`` reports each change once, however many platforms have it.
 
 ``inventory_storage`` serializes an inventory, so that it can leave the sandbox and be stored in a cache. With
 the cache, a later review does not need the files of the previous release.

@@ -5,6 +5,7 @@ Callers run them through ``sandboxed_reader.compare_inventories``. The rule for 
 show needs no parsing, and is in ``changed_files``.
 """
 
+import posixpath
 import re
 from collections.abc import Iterator
 from typing import Final
@@ -12,14 +13,20 @@ from typing import Final
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.formats.debian_package import list_followed_links
 from signer_agent.inspection.installers import npm
-from signer_agent.inspection.installers.controlling_files import compare_controlling_files
-from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
+from signer_agent.inspection.installers.controlling_files import CONTROLLING_FILE, compare_controlling_files
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 from signer_agent.inspection.observations import Observation, observe, observe_new
 from signer_agent.inspection.url_logins import mask_address
 
 NEW_ADDRESS: Final = "new-address"
 RPM_NOT_INSPECTED: Final = "rpm-not-inspected"
 _VERSION_SUFFIX: Final = re.compile(r"(?:^|[-_./])v?\d.*", re.DOTALL)
+_PRIVILEGED_PROGRAMS: Final = (
+    "setuid or similar programs, which give any user extra privileges, often those of root"
+)
+_CONTAINER_FILES: Final = ("/etc/passwd", "/etc/group", "/etc/ld.so.preload")
+"""These files decide whose privileges a container has, and what is loaded into all of its programs."""
+_MAX_LINKS_FOLLOWED: Final = 40
 
 
 def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> list[Observation]:
@@ -32,6 +39,9 @@ def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> l
         versions: The versions of the two releases.
     """
     old = old or Inventory(format=new.format)
+    if new.format is ArchiveFormat.IMAGE:
+        return [*_check_structure(old, new), *_check_image(old, new)]
+
     observations = [
         *_check_structure(old, new),
         *_check_privileges(old, new),
@@ -81,8 +91,46 @@ def _check_privileges(old: Inventory, new: Inventory) -> Iterator[Observation]:
     privileged = {name for name, file in old.files.items() if file.is_set_uid}
     programs = [name for name, file in new.files.items() if file.is_set_uid and name not in privileged]
     if programs:
-        text = "setuid or similar programs, which give any user extra privileges, often those of root"
-        yield observe_new(Severity.CRITICAL, "set-uid", text, programs)
+        yield observe_new(Severity.CRITICAL, "set-uid", _PRIVILEGED_PROGRAMS, programs)
+
+
+def _check_image(old: Inventory, new: Inventory) -> Iterator[Observation]:
+    """Report new privileges, and changes to the files that control every container."""
+    if new.incomplete:
+        return
+
+    # The mode includes the owner and the capabilities. Most base images have such programs, so a new one is
+    # not critical.
+    modes = {name: file.mode for name, file in old.files.items() if file.is_set_uid}
+    programs = [name for name, file in new.files.items() if file.is_set_uid and modes.get(name) != file.mode]
+    if programs:
+        yield observe_new(Severity.WARNING, "set-uid", _PRIVILEGED_PROGRAMS, programs)
+
+    changed = [path for path in _CONTAINER_FILES if _resolve(path, old) != _resolve(path, new)]
+    if changed:
+        things = "files that control a container's users or libraries"
+        yield observe_new(Severity.WARNING, CONTROLLING_FILE, things, changed, adjective="Changed")
+
+
+def _resolve(path: str, image: Inventory) -> list[tuple[str, str]]:
+    """Return the digest and the mode of each link that a path leads through, and then of its file."""
+    visited = list[ContainedFile]()
+    directory = "/"
+    remaining = path.split("/")
+    while remaining and len(visited) <= _MAX_LINKS_FOLLOWED:
+        current = posixpath.normpath(posixpath.join(directory, remaining.pop(0)))
+        file = image.files.get(current) if current != "/" else None
+        if file is None:
+            directory = current
+            continue
+
+        visited.append(file)
+        if not file.link:
+            break
+        if file.link.startswith("/"):
+            directory = "/"
+        remaining[:0] = file.link.split("/")
+    return [(file.digest, file.mode) for file in visited]
 
 
 def _check_top_directory(old: Inventory, new: Inventory) -> Iterator[Observation]:

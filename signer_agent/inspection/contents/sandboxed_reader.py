@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from io import BytesIO
 from math import ceil
-from typing import Final
+from typing import Final, TypeAlias
 
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import open_regular_file
@@ -19,6 +19,7 @@ from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
 from signer_agent.inspection.formats.file_collector import FileSelection
+from signer_agent.inspection.formats.image_layer import extract_from_layer, read_layer
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 from signer_agent.inspection.observations import Observation, observe, read_observations, write_observations
 from signer_agent.inspection.sandbox import run_sandboxed
@@ -33,6 +34,9 @@ UNFINISHED: Final = observe(
     Severity.CRITICAL, "not-compared", "The changes are unknown: the comparison ran out of time or memory"
 )
 
+_Extract: TypeAlias = Callable[[int, FileSelection, float], None]
+"""Offers the files behind a descriptor to a selection, within a number of seconds."""
+
 
 def read_inventory(path: str, name: str, *, until: float, sha256: str | None = None) -> Inventory:
     """Return the inventory of an artifact. If reading failed, its ``incomplete`` field gives the reason.
@@ -43,7 +47,15 @@ def read_inventory(path: str, name: str, *, until: float, sha256: str | None = N
         until: The deadline, as a value of ``time.monotonic``.
         sha256: The artifact's hash, if it is a private copy whose hash has been checked.
     """
-    answer = _read_sandboxed(path, partial(_list_files, name, sha256), until)
+    return _decode_inventory(_read_sandboxed(path, partial(_list_files, name, sha256), until))
+
+
+def read_layer_inventory(path: str, diff_id: str, *, until: float) -> Inventory:
+    """Return the inventory of one layer of an image, after checking the layer against its diff ID."""
+    return _decode_inventory(_read_sandboxed(path, partial(_list_layer, diff_id), until))
+
+
+def _decode_inventory(answer: bytes) -> Inventory:
     try:
         return read_inventory_bytes(answer)
     except ValueError:
@@ -60,11 +72,19 @@ def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until
     The digests are recomputed outside the sandbox, so a compromised reader cannot substitute other contents.
     Files that could not be read are omitted.
     """
-    selection = FileSelection(files)
+    return _read_selected(path, partial(_extract_from_artifact, name), FileSelection(files), until)
+
+
+def read_layer_contents(path: str, files: Iterable[ContainedFile], *, until: float) -> dict[str, bytes]:
+    """Like ``read_contents``, but for one layer of an image."""
+    return _read_selected(path, extract_from_layer, FileSelection(files), until)
+
+
+def _read_selected(path: str, extract: _Extract, selection: FileSelection, until: float) -> dict[str, bytes]:
     if not selection.sizes:
         return {}
 
-    read = partial(_extract_files, name, selection)
+    read = partial(_extract_files, extract, selection)
     answer = BytesIO(_read_sandboxed(path, read, until))
     while length := answer.read(_LENGTH_BYTES):
         content = answer.read(int.from_bytes(length))
@@ -76,8 +96,16 @@ def _list_files(name: str, sha256: str | None, descriptor: int, seconds: float) 
     return write_inventory(read_artifact(descriptor, name, seconds, sha256=sha256))
 
 
-def _extract_files(name: str, selection: FileSelection, descriptor: int, seconds: float) -> bytes:
+def _list_layer(diff_id: str, descriptor: int, seconds: float) -> bytes:
+    return write_inventory(read_layer(descriptor, diff_id, seconds))
+
+
+def _extract_from_artifact(name: str, descriptor: int, selection: FileSelection, seconds: float) -> None:
     read_artifact(descriptor, name, seconds, sought=selection)
+
+
+def _extract_files(extract: _Extract, selection: FileSelection, descriptor: int, seconds: float) -> bytes:
+    extract(descriptor, selection, seconds)
     return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
 
 

@@ -11,6 +11,8 @@ _MAX_WEIGHT: Final = 4_000_000
 """A displayed character weighs 1, so this allows at most 20,000 rows."""
 _MAX_LIST_WEIGHT: Final = 500_000
 """The file list has a budget of its own, which allows about 2,000 files with ordinary names."""
+_MAX_ONLY_LISTED_WEIGHT: Final = 6_000_000
+"""A path in an image that has no lines takes only one row, so about 20,000 of them fit."""
 _MAX_UNLISTED_NAMES: Final = 10
 _ROW_WEIGHT: Final = 200
 _ESCAPE_WEIGHT: Final = 10
@@ -52,15 +54,15 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
 
 def _fit_file_list(change: ReleaseDiff) -> ReleaseDiff:
     """Return the diff without the files for whose names there is no room, and with a warning about those."""
-    room = _MAX_LIST_WEIGHT
+    room = {False: _MAX_LIST_WEIGHT, True: _MAX_ONLY_LISTED_WEIGHT}
     listed = []
     unlisted = []
     for file in change.files:
         # A chunk's old name is about as long as its new one. Counting it would push other files off the page.
         names = [name for name in (file.name, file.link, file.same_as) if name]
         weight = _ROW_WEIGHT + sum(map(_weigh_text, names))
-        if weight <= room:
-            room -= weight
+        if weight <= room[file.is_only_listed]:
+            room[file.is_only_listed] -= weight
             listed.append(file)
         else:
             unlisted.append(file)

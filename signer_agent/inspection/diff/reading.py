@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final, TypeVar
 
 from quorumseal.frozen import Frozen
-from signer_agent.inspection.contents.sandboxed_reader import read_contents
+from signer_agent.inspection.contents.sandboxed_reader import read_contents, read_layer_contents
 from signer_agent.inspection.inventory import ContainedFile, Inventory
 
 MAX_BATCH_BYTES: Final = 24 << 20
@@ -20,12 +20,20 @@ class Package(Frozen, kw_only=False):
     inventory: Inventory
     path: str | None
     """The location of the artifact, or None if only its cached inventory is available."""
+    layer_paths: tuple[str, ...] = ()
+    """For a platform of an image, the locations of its layers."""
 
     def read(self, files: Iterable[ContainedFile | None], until: float) -> Mapping[str, bytes]:
         """Return the contents of files by their digests, except those that could not be read."""
-        if not self.path:
-            return {}
-        return read_contents(self.path, self.name, (file for file in files if file), until=until)
+        wanted = [file for file in files if file]
+        if self.path:
+            return read_contents(self.path, self.name, wanted, until=until)
+
+        contents = dict[str, bytes]()
+        for number, path in enumerate(self.layer_paths):
+            in_layer = [file for file in wanted if file.layer == number]
+            contents |= read_layer_contents(path, in_layer, until=until)
+        return contents
 
 
 def split_into_batches(items: Iterable[_Item], size_of: Callable[[_Item], int]) -> Iterator[list[_Item]]:

@@ -19,6 +19,7 @@ from signer_agent.inspection.diff.model import (
     CAVEAT,
     INCOMPLETE_FILES,
     NOTABLE_PIECES,
+    ONLY_LISTED,
     SAME_CHANGE,
     ChangedFile,
     DiffLine,
@@ -52,13 +53,23 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
         screen.say(Severity.UNKNOWN, f"{INCOMPLETE_FILES}:", indent=GAP)
         for file in incomplete:
             screen.say(file.severity, file.quoted_name, indent=GAP * 2)
+    if change.image_gaps:
+        screen.say(Severity.UNKNOWN, change.image_gaps, indent=GAP)
 
+    # The list of an image's files could be so long that nobody would reach the first change.
     sections = change.sections
+    in_packages = [section for section in sections if not all(file.is_in_image for file in section)]
     if len(sections) > 1:
-        _draw_file_list(screen, sections, style)
+        _draw_file_list(screen, in_packages, style)
     for section in sections:
         screen.line()
         _draw_section(text, section, style)
+
+    if only_listed := change.only_listed_files:
+        screen.line()
+        screen.line(ONLY_LISTED)
+        for file in only_listed:
+            _draw_section(text, [file], style)
 
     return text.getvalue() + "\n"
 

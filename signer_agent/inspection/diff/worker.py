@@ -18,6 +18,7 @@ from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.release_comparison import make_comparer, match_artifacts, reassess
 from signer_agent.inspection.diff.components import add_components
 from signer_agent.inspection.diff.encoding import encode_diff
+from signer_agent.inspection.diff.images import ImageDiffs
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder
 from signer_agent.inspection.diff.reading import Package
@@ -40,7 +41,8 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
             inventory = comparer.read(file.path, name, sha256=file.sha256)
         return Package(name, inventory, file.path) if inventory else None
 
-    for artifact in inputs.artifacts:
+    files = [artifact for artifact in inputs.artifacts if artifact.uri is None]
+    for artifact in files:
         earlier = pairs.get(artifact.name)
         if earlier and earlier.path is None:
             message = (
@@ -51,8 +53,7 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
 
         new = open_package(artifact) if artifact.path else None
         if new is None:
-            reason = "the image is in a registry" if artifact.uri else "no local file matches the request"
-            message = f"Not included in the diff: {reason}"
+            message = "Not included in the diff: no local file matches the request"
             builder.findings.append(warning("not-shown", message, [artifact.name]))
             continue
 
@@ -61,12 +62,15 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
         adjust = partial(reassess, inputs=inputs, artifact=artifact, is_compared=old is not None)
         builder.add(old, new, place=place, reassess=adjust)
 
-    is_compared = any(file.path for file in pairs.values())
+    images = ImageDiffs(builder, inputs, comparer, cache)
+
+    has_earlier_image = any(image.earlier_platforms for image in inputs.images)
+    is_compared = has_earlier_image or any(file.path for file in pairs.values())
     if inputs.baseline and is_compared:
         title = f"{inputs.product} {inputs.baseline.version} to {inputs.version}"
     else:
         title = f"{inputs.product} {inputs.version}"
-    return add_components(builder.finish(title), inputs, until=until)
+    return images.complete(add_components(builder.finish(title), inputs, until=until))
 
 
 def main() -> None:

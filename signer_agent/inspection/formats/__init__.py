@@ -10,4 +10,6 @@ therefore accept only the subset of each format on which installers agree, and r
 reader gets its data through ``decompression``, which limits size and time, and passes each file to a
 ``FileCollector``. The collector hashes the file, asks ``plain_text`` whether a diff can show it, and scans it
 with ``source_code`` if it is code. Finally, ``installed_names`` determines the names that are compared.
+
+``image_layer`` reads a layer of a container image with the same parts, and with rules for container runtimes.
 """

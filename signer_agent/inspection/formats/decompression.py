@@ -56,6 +56,10 @@ class AmbiguousArchiveError(UnreadableArtifactError):
         super().__init__(f"{reason}. Reject the release, and ask for {remedy}", *entries)
 
 
+class SeveralStreamsError(AmbiguousArchiveError):
+    """A file has more than one compressed stream."""
+
+
 class ResourceBudget:
     """Tracks the CPU time, bytes, and files that reading one artifact may still consume.
 
@@ -202,7 +206,7 @@ def unpack(
         if next_compression != compression:
             raise AmbiguousArchiveError("there is extra data after the end of the compressed stream")
         if single_stream:
-            raise AmbiguousArchiveError("there are several compressed streams, but some installers read one")
+            raise SeveralStreamsError("there are several compressed streams, but some installers read one")
 
 
 def _skip_padding(data: bytes, packed: Iterator[bytes]) -> bytes:

@@ -30,6 +30,8 @@ from signer_agent.inspection.formats.file_collector import FileCollector, decode
 BLOCK: Final = 512
 CONTROL_DIRECTORY: Final = "DEBIAN"
 """The directory under which the control files of a Debian package are listed."""
+TEXT_NAME: Final = re.compile(rb"[^\0-\x1f\xff]*\0*")
+"""Matches the name in an ordinary tar header, and not the header of any compression format."""
 _MAX_HEADER_BYTES: Final = 1 << 20
 _SET_UID = 0o4000
 _SET_GID = 0o2000
@@ -38,7 +40,8 @@ _FILES = (b"0", b"\0")
 _HARD_LINK = b"1"
 _SYMBOLIC_LINK = b"2"
 _DIRECTORY = b"5"
-_DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
+_CHARACTER_DEVICE = b"3"
+_DEVICES: Final = {_CHARACTER_DEVICE: "a device", b"4": "a device", b"6": "a pipe"}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
 _PAX = b"x"
 _PAX_FOR_ALL = b"g"
@@ -85,6 +88,8 @@ class TarEntry(Frozen):
     """The user ID and group ID in decimal, followed by the user name and group name."""
     device: tuple[int, int]
     has_capabilities: bool = False
+    attributes: tuple[bytes, ...] = ()
+    """The keys of the extended attributes."""
     attributes_digest: str = ""
     """A digest of the extended attributes, if there are any."""
     short_name: bytes = b""
@@ -93,6 +98,18 @@ class TarEntry(Frozen):
     @property
     def is_file(self) -> bool:
         return self.kind in _FILES
+
+    @property
+    def is_directory(self) -> bool:
+        return self.kind == _DIRECTORY
+
+    @property
+    def is_hard_link(self) -> bool:
+        return self.kind == _HARD_LINK
+
+    @property
+    def is_character_device(self) -> bool:
+        return self.kind == _CHARACTER_DEVICE
 
     @property
     def runs_as_owner(self) -> bool:
@@ -186,7 +203,7 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
         is_debian_data = collector.in_system and not below
         if is_debian_data and name.partition("/")[0] == CONTROL_DIRECTORY:
             raise AmbiguousArchiveError("the package installs files that would be mistaken for control files")
-        if entry.kind == _DIRECTORY:
+        if entry.is_directory:
             collector.add_directory((below + name).rstrip("/"), mode)
             continue
         if not name:
@@ -199,7 +216,7 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
             begins_with_dot.add(collector.has_dot_prefix)
             _check_unambiguous(len(begins_with_dot) == 1, entry.name)
             _check_unambiguous(not _ROOT_IN_DIRECTORY.match(entry.name), entry.name)
-            if entry.kind == _HARD_LINK:  # The first component is stripped from a link's target too.
+            if entry.is_hard_link:  # The first component is stripped from a link's target too.
                 _check_unambiguous(entry.link.startswith(b"./") == collector.has_dot_prefix, entry.name)
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
@@ -237,7 +254,7 @@ def add_entry(
     if entry.is_file:
         data = stream.read_parts(entry.size)
         collector.add_file(name, entry.size, data, runs_as_owner=entry.runs_as_owner, mode=mode)
-    elif entry.kind == _HARD_LINK:
+    elif entry.is_hard_link:
         collector.add_hard_link(name, below + collector.read_name(entry.link), mode=mode)
     elif entry.kind == _SYMBOLIC_LINK:
         collector.add_link(name, decode_name(entry.link), mode=mode)
@@ -245,12 +262,12 @@ def add_entry(
         collector.add_link(name, _DEVICES[entry.kind], mode=mode)
 
 
-def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
+def read_entries(stream: BoundedStream, *, in_layer: bool = False) -> Iterator[TarEntry]:
     """Yield each entry of a tar. The caller may read the entry's data from ``stream``, or leave it unread."""
     extended = dict[bytes, bytes]()
     kinds = b""
     while any(block := stream.read(BLOCK)):
-        header = _read_header(block)
+        header = _read_header(block, in_layer=in_layer)
         if header.kind not in _EXTENDED:
             entry = _read_entry(header, extended, is_pax=kinds == _PAX)
             yield from _yield_and_skip(stream, entry)
@@ -263,8 +280,8 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
             raise AmbiguousArchiveError("the archive has several extended headers for one file")
         parsed = _read_extended(header.kind, _read_padded(stream, header.size))
         if header.kind == _PAX_FOR_ALL:
-            # git archive stores the commit ID in this comment.
-            _check_unambiguous(parsed.keys() == {b"comment"})
+            # git archive stores the commit ID in this comment. A container runtime sees an entry here.
+            _check_unambiguous(not in_layer and parsed.keys() == {b"comment"})
         else:
             extended = extended | parsed
             kinds += header.kind
@@ -284,7 +301,7 @@ def _yield_and_skip(stream: BoundedStream, entry: TarEntry) -> Iterator[TarEntry
     _check_unambiguous(not padding.strip(b"\0"))
 
 
-def _read_header(block: bytes) -> TarEntry:
+def _read_header(block: bytes, *, in_layer: bool) -> TarEntry:
     """Parse and validate one header block, without applying any extended headers."""
     if len(block) < BLOCK:
         raise UnreadableArtifactError("the archive is truncated")
@@ -297,6 +314,7 @@ def _read_header(block: bytes) -> TarEntry:
     _number(time)  # The time is not used, but it must be well formed.
     _check_unambiguous(size.isascii())  # pnpm does not understand a binary size, and skips no data.
     _check_unambiguous(form != _OLDEST or kind not in _EXTENDED)
+    _check_unambiguous(form != _OLDEST or not in_layer)  # Go ignores the device numbers in that format.
 
     ids = (b"%d" % _number(user_id), b"%d" % _number(group_id))
     owner = (*ids, user.partition(b"\0")[0], group.partition(b"\0")[0])
@@ -309,7 +327,9 @@ def _read_header(block: bytes) -> TarEntry:
 
     _check_unambiguous(name and not any(rest))
     _check_unambiguous(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
-    _check_unambiguous(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
+    # Buildah leaves a link's target in the header of its whiteout, which is an empty file.
+    may_keep_target = in_layer and kind in _FILES and not _number(size)
+    _check_unambiguous(may_keep_target or bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
     # Python treats an old-style file entry with a trailing slash as a directory, regardless of its long name.
     _check_unambiguous(kind != b"\0" or not name.endswith(b"/"))
 
@@ -355,6 +375,7 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
         link=extended.get(b"linkpath", header.link),
         owner=owner,
         has_capabilities=_CAPABILITY in extended,
+        attributes=tuple(key for key, _ in attributes),
         attributes_digest=attributes_digest,
         short_name=b"" if is_name_safe_for_npm else header.name,
     )

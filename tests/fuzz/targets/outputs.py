@@ -11,10 +11,10 @@ from quorumseal.oci.image_parser import Image, Platform, read_configuration
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import arrange_findings, claim, read_findings, warning, write_findings
 from quorumseal.record.severity import Severity
-from signer_agent.inspection import image_lookup, inspector_runner
-from signer_agent.inspection import image_lookup_worker as lookup_worker
+from signer_agent.inspection import inspector_runner
 from signer_agent.inspection.evidence import evaluation
 from signer_agent.inspection.findings import merge_findings, write_answer
+from signer_agent.inspection.images import lookup, lookup_worker
 from signer_agent.inspection.inspector_runner import INSPECTED_CHECKS
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.signer_agent.inspection.samples import sample
@@ -37,13 +37,13 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
         return Image(digest=digest, platforms=(platform,), is_index=False)
 
     with patch.multiple(lookup_worker, Repository=Mock(), inspect_image=find):
-        found = lookup_worker.describe_all(read_file(question, image_lookup.ImageQueries).images)
-        return write_file(image_lookup.ImageDescriptions(images=tuple(found)))
+        found = lookup_worker.describe_all(read_file(question, lookup.ImageQueries).images)
+        return write_file(lookup.ImageDescriptions(images=tuple(found)))
 
 
 def _read_descriptions(answer: bytes) -> bool:
-    with patch.object(image_lookup, "run_worker", lambda *_, **__: answer):
-        described = image_lookup.describe([image_lookup.ImageQuery(address=_PINNED.decode())])
+    with patch.object(lookup, "run_worker", lambda *_, **__: answer):
+        described = lookup.describe([lookup.ImageQuery(address=_PINNED.decode())])
     found = {artifact.digest.sha256.hex() for image in described for artifact in image.artifacts}
     check_honest(all(digest.encode() in answer for digest in found), found)
     return True
@@ -77,7 +77,7 @@ def read_output(data: bytes) -> bool:
 
 
 def outputs() -> Iterator[bytes]:
-    wanted = image_lookup.ImageQueries(images=(image_lookup.ImageQuery(address=_PINNED.decode()),))
+    wanted = lookup.ImageQueries(images=(lookup.ImageQuery(address=_PINNED.decode()),))
     yield b"\0" + _describe("", write_file(wanted))
     inspection = inspector_runner.InspectionResult(
         findings=_FINDINGS, checks=frozenset({"tests"}), failed=frozenset({"scan"})

@@ -20,8 +20,7 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpResponse, fetch
-from signer_agent.inspection import image_lookup_worker as lookup_worker
-from signer_agent.inspection.image_lookup import ImageQuery
+from signer_agent.inspection.images import lookup_worker
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.harness.documents import START
 from tests.harness.oidc_issuer import FakeOidcIssuer, encode, rsa_key
@@ -136,8 +135,8 @@ def read_image(data: bytes) -> None:
         )
 
     with patch.object(Repository, "_send", send):
-        query = ImageQuery(address="a.example/widget", before=digests[-2:][0].decode())
-        found = lookup_worker._describe(query, read_reference(query.address), "widget", 60)
+        reference = read_reference("a.example/widget")
+        found = lookup_worker._describe(Repository(reference, allowlist=None), reference, "widget")
     json.dumps(found.to_json(), ensure_ascii=False).encode()
     for subject in found.artifacts:
         check_honest(f"sha256:{subject.digest.sha256.hex()}" in documents, subject)

@@ -17,8 +17,8 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.oci.image import inspect_image
 from quorumseal.oci.referrers import fetch_attachments
 from quorumseal.verification.images import BUNDLE_TYPE
-from signer_agent.inspection.image_lookup import ImageQuery
-from signer_agent.inspection.image_lookup_worker import describe_all
+from signer_agent.inspection.images.lookup import ImageQuery
+from signer_agent.inspection.images.lookup_worker import describe_all
 from signer_agent.signing.statements import now
 from tests.oci.fake_registry import Reply, refusal, small_registry
 from tests.oci.small_image import small_image

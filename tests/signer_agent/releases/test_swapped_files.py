@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from signer_agent.inspection.image_lookup_worker import describe_all
+from signer_agent.inspection.images.lookup_worker import describe_all
 from signer_agent.review.images import resolve_images
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, rule, subject

@@ -1,33 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests what the inspection says about container images, whose contents it does not read."""
+"""Tests what the inspection says about a container image that is saved in a tar archive."""
 
 from pathlib import Path
 
 import pytest
 
 from quorumseal.cli.main import main
-from signer_agent.inspection.inspector_runner import Baseline, LocalFile
-from tests.harness.documents import START
 from tests.signer_agent.inspection.archives import entry, image, tar
-from tests.signer_agent.inspection.samples import codes_of, sample
-
-
-def images(names: str) -> tuple[LocalFile, ...]:
-    return tuple(
-        LocalFile(name=name, sha256="00" * 32, uri=f"oci://acme.example/{name[0]}:1")
-        for name in names.split()
-    )
-
-
-@pytest.mark.parametrize(
-    ("old", "new", "warnings"),
-    [("a b", "a b", set()), ("a", "b", set()), ("", "a", {"new-artifact"}), ("a", "a b", {"new-artifact"})],
-)
-def test_an_image_causes_a_warning_only_if_the_baseline_has_no_counterpart(
-    old: str, new: str, warnings: set[str]
-) -> None:
-    baseline = Baseline(version="1.0", requested_at=START, artifacts=images(old))
-    assert codes_of(sample(*images(new), baseline=baseline)) == warnings
 
 
 @pytest.mark.parametrize("saved_by_docker", [False, True])
@@ -47,22 +26,6 @@ def test_a_package_that_is_disguised_as_a_saved_image_is_still_inspected(
     (tmp_path / "image.tar").write_bytes(package)
     assert main(["compare", str(tmp_path / "image.tar")]) == 3
     assert "setup.py" in capsys.readouterr().out
-
-
-@pytest.mark.parametrize(
-    ("new", "warnings"),
-    [
-        ("a a/amd64", set()),
-        ("b b/amd64", set()),
-        ("a a/amd64 a/arm64", {"new-platform"}),
-        ("b b/arm64", {"new-platform"}),
-    ],
-)
-def test_a_platform_causes_a_warning_only_if_the_previous_image_did_not_list_it(
-    new: str, warnings: set[str]
-) -> None:
-    baseline = Baseline(version="1.0", requested_at=START, artifacts=images("a a/amd64"))
-    assert codes_of(sample(*images(new), baseline=baseline)) == warnings
 
 
 @pytest.mark.parametrize("layers", ["a", "ab"])

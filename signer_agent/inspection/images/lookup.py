@@ -12,10 +12,10 @@ from typing import Final
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, read_file, write_file
 from quorumseal.proofs.strict_json.objects import JsonObject
-from quorumseal.record.finding_types import Finding
 from quorumseal.terminal.status_line import STATUS_LINE
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.inspection.child_process import run_worker
+from signer_agent.inspection.images.model import ImagePlatform
 
 MAX_DESCRIPTION_SECONDS: Final = 20.0
 """The time limit for looking up all the images together. It is short because a user is waiting."""
@@ -29,7 +29,7 @@ UNAVAILABLE_CODES: Final = frozenset(
         "service.failed",
     }
 )
-_REGISTRY_VARIABLES: Final = (
+REGISTRY_VARIABLES: Final = (
     "HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY",
     "https_proxy", "http_proxy", "all_proxy", "no_proxy",
     "SSL_CERT_FILE", "SSL_CERT_DIR", "REGISTRY_AUTH_FILE", "DOCKER_CONFIG", "XDG_RUNTIME_DIR",
@@ -37,7 +37,7 @@ _REGISTRY_VARIABLES: Final = (
     "CLOUDSDK_CONFIG", "WSL_INTEROP",
 )  # fmt: skip
 """What the worker needs in order to reach a registry, and to run the user's Docker credential helper."""
-_WORKER: Final = "signer_agent.inspection.image_lookup_worker"
+_WORKER: Final = "signer_agent.inspection.images.lookup_worker"
 
 
 class ImageQuery(JsonObject):
@@ -46,10 +46,14 @@ class ImageQuery(JsonObject):
     address: str
     name: str | None = None
     """The image's artifact name in the release request, or None to have the image lookup derive a name."""
-    before: str | None = None
-    """The digest of the image in the previous release, for comparison."""
+    fallbacks: tuple[str, ...] = ()
+    """Other addresses with the same digest, which are tried in order if ``address`` fails."""
     registries: tuple[str, ...] | None = None
     """The ``registries`` setting, which must allow the address. None if the user typed the address."""
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        return self.address, *self.fallbacks
 
 
 class ImageQueries(Document):
@@ -80,12 +84,19 @@ class ImageLookupFailure(JsonObject):
         return UserFacingError(self.code, visible(self.reason), visible(self.next_step))
 
 
+WORKER_FAILED: Final = ImageLookupFailure(
+    code="service.failed",
+    reason="The process that reads images from registries failed or timed out",
+    next_step="Try again. If the problem persists, reinstall Quorumseal.",
+)
+
+
 class ImageDescription(JsonObject):
     """The result of looking up one image. If the lookup failed, ``failure`` holds the error."""
 
     artifacts: tuple[Subject, ...] = ()
     """The image itself, followed by one artifact for each of its platforms."""
-    findings: tuple[Finding, ...] = ()
+    platforms: tuple[ImagePlatform, ...] = ()
     failure: ImageLookupFailure | None = None
 
 
@@ -105,13 +116,10 @@ def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
 
     with suppress(QuorumsealError):
         response = run_worker(
-            _WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds, variables=_REGISTRY_VARIABLES
+            _WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds, variables=REGISTRY_VARIABLES
         )
         descriptions = read_file(response, ImageDescriptions).images
         if len(descriptions) == len(queries):
             return descriptions
 
-    reason = "The process that looks up images failed or timed out"
-    next_step = "Try again. If the problem persists, reinstall Quorumseal."
-    failure = ImageLookupFailure(code="service.failed", reason=reason, next_step=next_step)
-    return (ImageDescription(failure=failure),) * len(queries)
+    return (ImageDescription(failure=WORKER_FAILED),) * len(queries)

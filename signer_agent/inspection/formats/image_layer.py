@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads one layer of a container image, and accepts only the layers that the common runtimes unpack alike.
+
+Some runtimes unpack each layer into an empty directory, and let overlayfs combine the directories. Others
+unpack each layer over the previous ones. An attacker could use any difference to show approvers one file
+system while users run another. This module therefore refuses every entry for which the two methods differ,
+unless that depends on the lower layers, which ``contents.image_file_system`` checks.
+
+A layer deletes a lower file NAME with a *whiteout*, which is an empty file named ``.wh.NAME``. The *opaque*
+whiteout ``.wh..wh..opq`` deletes everything that the lower layers have in its directory.
+"""
+
+import hashlib
+import os
+import re
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.platforms.libc import pread
+from signer_agent.inspection.formats.artifact import describe_failure
+from signer_agent.inspection.formats.decompression import (
+    AmbiguousArchiveError,
+    BoundedStream,
+    ResourceBudget,
+    SeveralStreamsError,
+    find_compression,
+    read_part,
+    unpack,
+)
+from signer_agent.inspection.formats.file_collector import FileCollector, FileSelection
+from signer_agent.inspection.formats.installed_names import is_misleading
+from signer_agent.inspection.formats.tar_archive import BLOCK, TEXT_NAME, TarEntry, add_entry, read_entries
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
+
+WHITEOUT: Final = ".wh."
+OPAQUE: Final = ".wh..wh..opq"
+_PLAIN_ATTRIBUTE: Final = re.compile(rb"SCHILY\.xattr\.(?:security\..*|user\.pax\.flags)", re.DOTALL)
+"""Other attributes could be instructions to the file system, such as ``trusted.overlay.redirect``."""
+_DEVICE_MAJORS: Final = range(1, 4096)
+"""To overlayfs, the device 0:0 is a whiteout. Linux keeps only 12 bits of the major number."""
+_REMEDY: Final = "an image from a standard builder"
+
+
+def read_layer(descriptor: int, diff_id: str, seconds: float) -> Inventory:
+    """Return the entries of a layer, in which whiteouts are ordinary files.
+
+    If the layer is refused, the field ``incomplete`` gives the reason. This function parses untrusted data,
+    so call it through ``sandboxed_reader``.
+    """
+    try:
+        return _read_layer(descriptor, diff_id, seconds)
+    except Exception as error:  # A malicious layer may cause errors that we did not anticipate.
+        reason, entries = describe_failure(error)
+        return Inventory(format=ArchiveFormat.IMAGE, incomplete=reason, faulty_entries=entries)
+
+
+def _read_layer(descriptor: int, diff_id: str, seconds: float) -> Inventory:
+    size = os.lseek(descriptor, 0, os.SEEK_END)
+    budget = ResourceBudget(size, seconds)
+    digest = hashlib.sha256()
+    stream = BoundedStream(_unpack_layer(descriptor, size, budget, digest.update))
+
+    # Podman would decompress the layer a second time if it still looked compressed.
+    head = stream.peek(BLOCK)
+    if find_compression(head) or not TEXT_NAME.fullmatch(head[:100]):
+        raise AmbiguousArchiveError("a layer is not a tar archive", remedy=_REMEDY)
+
+    collector = FileCollector(ArchiveFormat.IMAGE, "", budget, FileSelection())
+    implied = set[str]()
+    for entry in read_entries(stream, in_layer=True):
+        name = collector.read_name(entry.name)
+        _check_entry(entry, name, collector)
+        _note_implied_parents(name, collector, implied)
+        _add_entry(stream, collector, entry, name)
+    collector.check_tree()
+    _check_whiteouts(collector, implied)
+
+    # A runtime that already has a layer with this diff ID uses that layer, and never downloads this one.
+    if diff_id != f"sha256:{digest.hexdigest()}":
+        raise AmbiguousArchiveError("a layer does not match its diff ID", remedy=_REMEDY)
+
+    return Inventory(
+        format=ArchiveFormat.IMAGE,
+        files=collector.files,
+        directories=collector.directories,
+        implied_directories=frozenset(implied),
+    )
+
+
+def extract_from_layer(descriptor: int, selection: FileSelection, seconds: float) -> None:
+    """Offer files to ``selection``, which recognizes them by their digests, until it has all of them."""
+    size = os.lseek(descriptor, 0, os.SEEK_END)
+    stream = BoundedStream(unpack(read_part(descriptor, 0, size), ResourceBudget(size, seconds)))
+
+    for entry in read_entries(stream, in_layer=True):
+        if entry.is_file and entry.size in selection.sizes:
+            content = stream.read(entry.size)
+            selection.offer(hashlib.sha256(content).hexdigest(), content)
+        if selection.is_complete:
+            return
+
+
+def _unpack_layer(
+    descriptor: int, size: int, budget: ResourceBudget, update_digest: Callable[[bytes], object]
+) -> Iterator[bytes]:
+    if find_compression(pread(descriptor, BLOCK, 0)) not in ("", ".gz", ".zst"):
+        raise AmbiguousArchiveError("a layer has a compression that only some runtimes read", remedy=_REMEDY)
+
+    try:
+        for chunk in unpack(read_part(descriptor, 0, size), budget, single_stream=True):
+            update_digest(chunk)
+            yield chunk
+    except SeveralStreamsError:
+        # Such a layer has a table of contents, which some runtimes believe instead of the tar archive.
+        reason = "a layer has several compressed streams, as in eStargz and zstd:chunked"
+        raise AmbiguousArchiveError(reason, remedy="plain gzip or zstd layers") from None
+
+
+def _check_unambiguous(is_unambiguous: object, name: bytes | str) -> None:
+    if not is_unambiguous:
+        reason = "a layer has an entry that container runtimes may unpack differently"
+        raise AmbiguousArchiveError(reason, name, remedy=_REMEDY)
+
+
+def _check_entry(entry: TarEntry, name: str, collector: FileCollector) -> None:
+    """Refuse an entry that is ambiguous by itself, or because of the earlier entries."""
+    _check_unambiguous(not collector.outside and not is_misleading(name), entry.name)
+    _check_unambiguous(name or entry.is_directory, entry.name)
+    _check_unambiguous(name not in collector.files, name)
+    _check_unambiguous(all(map(_PLAIN_ATTRIBUTE.fullmatch, entry.attributes)), name)
+    _check_unambiguous(not entry.is_character_device or entry.device[0] in _DEVICE_MAJORS, name)
+
+    # Only an empty file can be a whiteout, and nothing can be inside one or be a hard link to one.
+    parent, _, base = name.rpartition("/")
+    _check_unambiguous(not _has_whiteout(parent), name)
+    _check_unambiguous(not base.startswith(WHITEOUT) or (entry.is_file and not entry.size), name)
+    if entry.is_hard_link:
+        _check_unambiguous(not _has_whiteout(collector.read_name(entry.link)), name)
+
+
+def _has_whiteout(path: str) -> bool:
+    return f"/{WHITEOUT}" in f"/{path}"
+
+
+def _note_implied_parents(name: str, collector: FileCollector, implied: set[str]) -> None:
+    """Add the directories above an entry to ``implied``, unless the layer has already listed them."""
+    parent = name.rpartition("/")[0]
+    while parent and parent not in collector.directories and parent not in implied:
+        collector.budget.spend_name(parent)
+        collector.budget.spend_file()
+        implied.add(parent)
+        parent = parent.rpartition("/")[0]
+
+
+def _add_entry(stream: BoundedStream, collector: FileCollector, entry: TarEntry, name: str) -> None:
+    # Runtimes use only the numbers of the user and the group.
+    user_id, group_id, _, _ = entry.owner
+    mode = replace(entry, owner=(user_id, group_id, b"", b"")).describe_mode(with_owner=True)
+    collector.budget.spend_name(mode)
+
+    if entry.is_directory:
+        collector.add_directory(name, mode)
+    else:
+        add_entry(stream, collector, entry, name, mode, "")
+
+
+def _check_whiteouts(collector: FileCollector, implied: set[str]) -> None:
+    """Refuse a whiteout whose effect depends on the order of the entries, or that overlayfs ignores."""
+    for name in collector.files:
+        parent, slash, base = name.rpartition("/")
+        if not base.startswith(WHITEOUT):
+            continue
+
+        _check_unambiguous(parent not in implied, name)  # Only some runtimes would create the directory.
+        if base == OPAQUE:
+            _check_unambiguous(parent, name)  # overlayfs ignores an opaque whiteout at the root.
+            continue
+
+        deleted = base.removeprefix(WHITEOUT)
+        _check_unambiguous(deleted not in ("", ".", "..") and not deleted.startswith(WHITEOUT), name)
+        path = parent + slash + deleted
+        is_also_added = path in collector.files or path in collector.directories or path in implied
+        _check_unambiguous(not is_also_added, name)
+
+    # An opaque whiteout can delete the new files in a directory that has no entry of its own.
+    for name in implied:
+        parent = name
+        while parent := parent.rpartition("/")[0]:
+            _check_unambiguous(f"{parent}/{OPAQUE}" not in collector.files, name)

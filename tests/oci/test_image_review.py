@@ -1,0 +1,319 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests what requesters and approvers see of a container image, through the real commands."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.statements.policy_settings import Target
+from signer_agent.inspection.images.lookup import ImageQuery
+from signer_agent.inspection.images.lookup_worker import describe_all
+from tests.harness.cli_org import CliOrg
+from tests.harness.in_memory_org import POLICY, SETTINGS
+from tests.oci.fake_registry import FakeRegistry, Reply, small_registry
+from tests.oci.small_image import PLATFORMS, small_image
+from tests.signer_agent.inspection.archives import directory, entry, tar
+
+pytestmark = [pytest.mark.slow, pytest.mark.inspected]
+
+APPROVE = "approve widget@1.1 --check scan --yes"
+CONFIG = {"User": "app", "Env": ["APP_VERSION=1.0", "PATH=/bin"], "Labels": {"revision": "1"}}
+
+
+def base(openssl: str = "3.0.15", libraries: int = 1) -> bytes:
+    binaries = [entry(f"lib/{number}.so", b"\0\0\0" + openssl.encode()) for number in range(libraries)]
+    return tar(entry("var/lib/dpkg/status", f"Package: libssl3\nVersion: {openssl}\n"), *binaries)
+
+
+def app(timeout: int = 30, *more: bytes) -> bytes:
+    return tar(directory("app"), entry("app/main.py", f"TIMEOUT = {timeout}\n"), *more)
+
+
+class Team:
+    """An organization whose approver, Alice, may contact the registry."""
+
+    def __init__(self, people: CliOrg, registry: FakeRegistry) -> None:
+        self.people = people
+        self.registry = registry
+        self.allow(f"oci://{registry.host}")
+
+    def allow(self, *prefixes: str, who: str = "alice") -> None:
+        home = self.people.agent_factory.home(who)
+        home.write_settings(replace(home.read_settings(), registries=prefixes))
+
+    def push(
+        self,
+        version: str,
+        layers: Sequence[bytes] = (),
+        *,
+        on_arm: Sequence[bytes] = (),
+        platforms: Sequence[str] = PLATFORMS,
+        config: Mapping[str, Any] = CONFIG,
+    ) -> dict[str, Any]:
+        """Push an image, and return the fields of a request for it."""
+        entries = []
+        for platform in platforms:
+            own = on_arm if on_arm and platform == "linux/arm64" else layers
+            part = small_image(platforms=[platform], layers=own or [base(), app()], config={"config": config})
+            part.place(self.registry, "part")
+            entries += part.index.read()["manifests"]
+        small_image(index={"manifests": entries}).place(self.registry, version)
+
+        (described,) = describe_all([ImageQuery(address=f"{self.registry.host}/widget:{version}")])
+        return {"version": version, "artifacts": described.artifacts}
+
+    def update(self, *layers: bytes, old: Sequence[bytes] = (), **options: Any) -> None:
+        """Release 1.0, and request 1.1 with these layers."""
+        self.people.org.release(**self.push("1.0", old))
+        self.people.org.submit_request(**self.push("1.1", layers, **options))
+
+    def warnings(self, options: str = "") -> dict[str, str]:
+        findings = self.people.run("alice", f"review widget@1.1 --json {options}").json["findings"]
+        return {
+            one["code"]: one["severity"] for one in findings if one["severity"] in ("warning", "critical")
+        }
+
+    def diff(self, options: str = "") -> str:
+        """Return the diff without the review that follows it."""
+        return self.people.run("alice", f"review widget@1.1 --diff {options}").out.partition("○ widget 1.1")[
+            0
+        ]
+
+    def downloads(self, layer: bytes) -> int:
+        return sum(request.endswith(f"/blobs/{digest_of(layer)}") for request, _ in self.registry.heard)
+
+    @property
+    def cache(self) -> Path:
+        return self.people.agent_factory.home("alice").downloads_directory
+
+
+@pytest.fixture
+def team(people: CliOrg, registry: FakeRegistry) -> Team:
+    return Team(people, registry)
+
+
+def test_a_fix_on_all_platforms_appears_once_and_needs_only_yes_and_one_download(team: Team) -> None:
+    config = CONFIG | {"Env": ["APP_VERSION=1.1", "PATH=/bin"], "Labels": {"revision": "2"}, "Hostname": "b"}
+    team.update(base(), app(45), config=config)
+
+    diff = team.diff()
+    assert "widget 1.0 to 1.1: 1 file, +1 -1 lines" in diff
+    assert diff.count("/app/main.py") == 1
+    assert diff.index("Env APP_VERSION: 1.1") < diff.index("TIMEOUT = 45") < diff.index("label revision: 2")
+
+    approved = team.people.run("alice", APPROVE).text
+    assert "(1 changed, 0 added, 0 removed)" in approved
+    assert "- │ Env APP_VERSION: 1.0 + │ Env APP_VERSION: 1.1" in approved
+    assert [team.downloads(layer) for layer in (base(), app(), app(45))] == [1, 1, 1]
+
+
+def test_the_same_layers_in_another_order_show_the_file_that_now_wins(team: Team) -> None:
+    team.update(app(45), app(), old=[app(), app(45)])
+    assert "+ │ TIMEOUT = 30" in team.diff()
+
+
+def test_a_change_on_one_platform_names_that_platform(team: Team) -> None:
+    team.update(base(), app(), on_arm=[base(), app(45)])
+    assert "linux/arm64: /app/main.py" in team.diff()
+
+
+def test_a_base_update_of_more_files_than_an_approval_can_name_is_readable_and_calm(team: Team) -> None:
+    team.update(base("3.0.17", 2100), app(45), old=[base("3.0.15", 2100), app()])
+
+    lines = team.diff().splitlines()
+    assert lines.index("+ │ TIMEOUT = 45") < lines.index("+ │ libssl3 3.0.17") < 30
+    assert "The changes to 2,100 image files are not shown completely" in lines[2]
+    assert sum("/lib/2099.so" in line for line in lines) == 1
+
+    team.people.run("alice", "review widget@1.1 --html page.html")
+    page = Path("page.html").read_text(encoding="utf-8")
+    assert page.count("/lib/2099.so") == 1
+    assert "This page omits" not in page
+    assert "(3 of 2,100 shown)" in team.people.run("alice", APPROVE).text
+
+
+def test_a_new_binary_warns_among_thousands_of_changed_ones(team: Team) -> None:
+    upper = app(30, entry("app/hook.so", b"\0\0\0"))
+    team.update(base("3.0.17", 2100), upper, old=[base("3.0.15", 2100), app()])
+    refused = team.people.refused("alice", APPROVE).text
+    assert "/app/hook.so" in refused
+    assert "--accept-warnings cannot-show" in refused
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_warning"),
+    [
+        ({"User": "root"}, True),
+        ({"User": ""}, True),
+        ({"Entrypoint": ["sh"]}, True),
+        ({"Unknown": 1}, True),
+        ({"Env": ["APP_VERSION=1.0"]}, True),
+        ({"Env": ["PATH=/bin"]}, True),
+        ({"Env": ["APP_VERSION=1.0", "PATH=/bin", "NEW_VERSION=1"]}, True),
+        ({"Env": ["APP_VERSION=/tmp/x", "PATH=/bin"]}, True),
+        ({"Env": ["APP_VERSION=1.1\n", "PATH=/bin"]}, True),
+        ({"Env": ["PATH=/bin", "APP_VERSION=1.1+build.2"]}, False),
+        ({"Labels": {"User": "root"}}, False),
+    ],
+)
+def test_every_changed_setting_warns_except_a_new_version_number(
+    team: Team, changes: dict[str, Any], is_warning: bool
+) -> None:
+    team.update(config=CONFIG | changes)
+    assert ("changed-settings" in team.warnings("--no-layers")) is is_warning
+
+
+def test_approve_shows_every_value_in_full_but_signs_only_names_and_request_shows_only_names(
+    team: Team,
+) -> None:
+    team.people.org.change(rules=tuple(replace(rule, requester_counts=True) for rule in POLICY.rules))
+    team.people.org.release(**team.push("1.0"))
+    variables = [f"V{number}=secret-{number}" for number in range(20)]
+    team.push("1.1", config=CONFIG | {"Env": variables, "Cmd": ["x" * 3000, "secret-end"]})
+
+    request = f"request widget@1.1 --image {team.registry.host}/widget:1.1"
+    accept = "--check scan --accept-warnings changed-settings"
+    requested = team.people.run("bob", f"{request} --no-approve --yes")
+    joined = team.people.run("alice", f"{request} {accept}", "yes")
+    for screen in requested.text, joined.text:
+        assert "Env V0" in screen
+        assert "secret-" not in screen
+
+    team.allow(f"oci://{team.registry.host}", who="carol")
+    approved = team.people.run("carol", f"approve widget@1.1 --yes {accept}").text
+    assert "Env V19: secret-19" in approved
+    assert "secret-end" in approved
+    signed = repr(team.people.link.approved_findings)
+    assert "Env V19" in signed
+    assert "secret-" not in signed
+
+
+def test_no_layers_downloads_nothing_and_must_be_accepted_by_name_and_still_warns_of_settings(
+    team: Team,
+) -> None:
+    team.update(base(), app(45), config=CONFIG | {"User": "root"})
+    refused = team.people.refused("alice", "approve widget@1.1 --check scan --no-layers")
+    assert "+ │ User: root" in refused.text
+    assert "The files were not counted" in refused.text
+    assert refused.err.rstrip().endswith("--no-layers --accept-warnings files-missing")
+    assert "the changes were not counted" in team.diff("--no-layers")
+
+    team.people.refused("alice", f"{APPROVE} --no-layers --accept-warnings files-missing")
+    team.people.run("alice", f"{APPROVE} --no-layers --accept-warnings files-missing,changed-settings")
+    assert "The files of an image were not inspected" in team.people.run("alice", "show widget@1.1").text
+    team.people.run("alice", "list")
+    assert team.downloads(base()) == 0
+
+
+@pytest.mark.parametrize(
+    ("reply", "expected"),
+    [
+        (Reply(404), {"files-missing": "warning"}),
+        (Reply(body=b"other"), {"unreadable": "critical"}),
+        (Reply(endless=True), {"unreadable": "critical"}),
+    ],
+)
+def test_a_withheld_or_false_layer_is_named_and_never_counted_or_cached(
+    team: Team, reply: Reply, expected: dict[str, str]
+) -> None:
+    team.update(base(), app(45))
+    digest = digest_of(app(45))
+    team.registry.lies[f"GET /v2/widget/blobs/{digest}"] = reply
+    assert team.warnings() == expected
+
+    shown = team.people.run("alice", "review widget@1.1 --diff").text
+    assert digest in shown
+    assert "0 changed" not in shown
+    assert "0 files" not in shown
+    assert not list(team.cache.glob(f"*{digest.removeprefix('sha256:')}*"))
+
+
+def test_a_refused_layer_is_critical_and_never_counted(team: Team) -> None:
+    team.update(base(), app(), on_arm=[base(), app(), tar(entry(".wh..wh..opq"))])
+    assert team.warnings() == {"unreadable": "critical"}
+    shown = team.people.run("alice", "review widget@1.1 --diff").text
+    assert "linux/arm64: layer 3, sha256:" in shown
+    assert "0 changed" not in shown
+    assert "0 files" not in shown
+
+
+def test_a_damaged_layer_in_the_cache_is_downloaded_again(team: Team) -> None:
+    team.update(base(), app(45))
+    team.warnings()
+    for path in team.cache.iterdir():
+        path.write_bytes(bytes(path.stat().st_size))
+    assert "TIMEOUT = 45" in team.diff()
+
+
+def test_layers_that_do_not_fit_in_the_cache_cause_a_warning(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.review.stored_artifacts.MAX_CACHE_BYTES", len(base()))
+    team.update(base(), app(45))
+    assert team.warnings() == {"files-missing": "warning"}
+    assert team.downloads(app(45)) == 0
+
+
+def test_a_layer_is_not_fetched_from_an_internal_host_that_the_settings_do_not_list(team: Team) -> None:
+    team.update(base(), app(45))
+    with small_registry() as internal:
+        redirect = Reply(302, headers={"Location": f"http://{internal.host}/admin"})
+        team.registry.lies[f"GET /v2/widget/blobs/{digest_of(app(45))}"] = redirect
+        assert team.warnings() == {"files-missing": "warning"}
+        assert internal.heard == []
+
+
+def test_the_previous_image_is_found_at_the_destination_only_if_the_settings_allow_it(team: Team) -> None:
+    with small_registry() as destination:
+        staging = f"{team.registry.host}/widget"
+        target = Target(
+            name="image",
+            product="widget",
+            files=(),
+            staging=staging,
+            location=f"oci:{destination.host}/widget",
+        )
+        team.people.org.change(notes=replace(SETTINGS, targets=(target,)).to_json())
+        team.people.org.release(**team.push("1.0"))
+        destination.manifests, team.registry.manifests = team.registry.manifests, {}
+        destination.blobs, team.registry.blobs = team.registry.blobs, {}
+        team.people.org.submit_request(**team.push("1.1", [base(), app(45)]))
+
+        assert "baseline-missing" in team.warnings()
+        assert f'"oci://{destination.host}/widget"' in team.people.run("alice", "review widget@1.1").text
+        assert destination.heard == []
+
+        team.allow(f"oci://{staging}", f"oci://{destination.host}")
+        assert team.warnings() == {}
+        assert "- │ TIMEOUT = 30" in team.diff()
+
+
+def test_a_new_platform_warns_and_a_removed_one_is_named(team: Team) -> None:
+    team.update(platforms=["linux/amd64", "linux/s390x"])
+    assert team.warnings()["new-artifact"] == "warning"
+    shown = team.people.run("alice", "review widget@1.1").text
+    assert "New platform that was not in version 1.0 │ widget/linux/s390x" in shown
+    assert "only the previous release has │ widget/linux/arm64" in shown
+
+
+def test_an_image_warns_if_the_previous_release_had_none(team: Team) -> None:
+    team.people.org.release()
+    team.people.org.submit_request(**team.push("1.1"))
+    assert team.warnings()["new-artifact"] == "warning"
+
+
+def test_a_first_release_is_summarized_with_its_settings_and_json_lists_every_path(team: Team) -> None:
+    team.people.org.submit_request(**team.push("1.1", [base(libraries=2100), app()]))
+    assert team.warnings() == {}
+
+    diff = team.diff()
+    assert "+ │ User: app" in diff
+    assert "+ │ /lib/: 2,100 files" in diff
+    assert len(diff.splitlines()) < 30
+
+    files = team.people.run("alice", "review widget@1.1 --diff --json").json["diff"]["files"]
+    assert {"/app/main.py", "/lib/2099.so"} <= {file["name"] for file in files}

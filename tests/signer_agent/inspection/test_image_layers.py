@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests which file system a stack of layers gives, and which layers are refused as ambiguous."""
+
+import bz2
+import gzip
+import tarfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.proofs.strict_json.values import digest_of
+from signer_agent.inspection.contents import image_file_system as file_system
+from signer_agent.inspection.contents.changes import find_changes
+from signer_agent.inspection.contents.inventory_storage import InventoryCache
+from signer_agent.inspection.formats.image_layer import read_layer
+from signer_agent.inspection.images.model import Layer
+from signer_agent.inspection.inventory import Inventory, Versions
+from tests.signer_agent.inspection.archives import directory, entry, hard_link, tar, with_field, zstd
+
+Stack = Callable[..., Inventory]
+CAPABILITY = "SCHILY.xattr.security.capability"
+
+
+def symlink(name: str, target: str) -> bytes:
+    return entry(name, kind=tarfile.SYMTYPE, link=target)
+
+
+def device(name: str, major: int) -> bytes:
+    return with_field(entry(name, kind=tarfile.CHRTYPE), 329, b"%07o\0%07o\0" % (major, 0))
+
+
+BASE = tar(
+    directory("etc"),
+    entry("etc/passwd", "root\n"),
+    directory("etc/conf", 0o700),
+    entry("etc/conf/a", "a\n"),
+    directory("usr"),
+    directory("usr/bin"),
+    entry("usr/bin/ping", "ping\n", mode=0o755, pax={CAPABILITY: "1"}),
+    symlink("bin", "usr/bin"),
+)
+BASE_PATHS = {
+    "/",
+    "/etc/",
+    "/etc/passwd",
+    "/etc/conf/",
+    "/etc/conf/a",
+    "/usr/",
+    "/usr/bin/",
+    "/usr/bin/ping",
+    "/bin",
+}
+
+
+@pytest.fixture
+def stack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stack:
+    """Return a function that applies uncompressed layers, without the slow start of a sandboxed process."""
+
+    def read_here(path: str, diff_id: str, **_: float) -> Inventory:
+        with Path(path).open("rb") as file:
+            return read_layer(file.fileno(), diff_id, 30)
+
+    def apply(*archives: bytes, compress: Callable[[bytes], bytes] = bytes) -> Inventory:
+        layers = [save(tmp_path, compress(archive), digest_of(archive)) for archive in archives]
+        return file_system.read_file_system(layers, InventoryCache(), until=time.monotonic() + 60)
+
+    monkeypatch.setattr(file_system, "read_layer_inventory", read_here)
+    return apply
+
+
+def save(directory: Path, blob: bytes, diff_id: str) -> Layer:
+    path = directory / digest_of(blob).removeprefix("sha256:")
+    path.write_bytes(blob)
+    return Layer(digest=digest_of(blob), size=len(blob), diff_id=diff_id, path=str(path))
+
+
+@pytest.mark.parametrize("compress", [bytes, gzip.compress, zstd])
+def test_plain_gzip_and_zstd_layers_are_read(stack: Stack, compress: Callable[[bytes], bytes]) -> None:
+    assert set(stack(BASE, compress=compress).files) == BASE_PATHS
+
+
+@pytest.mark.parametrize(
+    ("entries", "added", "removed"),
+    [
+        ([directory("etc"), entry("etc/.wh.passwd")], "", "/etc/passwd"),
+        ([directory("etc"), entry("etc/.wh.conf")], "", "/etc/conf/ /etc/conf/a"),
+        ([directory("etc"), entry("etc/.wh.conf", link="left by Buildah")], "", "/etc/conf/ /etc/conf/a"),
+        ([directory("etc"), entry("etc/.wh.con")], "", ""),
+        (
+            [directory("etc"), entry("etc/new"), entry("etc/.wh..wh..opq")],
+            "/etc/new",
+            "/etc/passwd /etc/conf/ /etc/conf/a",
+        ),
+        ([directory("etc"), entry("etc/conf")], "/etc/conf", "/etc/conf/ /etc/conf/a"),
+        ([directory("bin"), entry("bin/sh")], "/bin/ /bin/sh", "/bin"),
+        ([entry("/opt/tool/run")], "/opt/ /opt/tool/ /opt/tool/run", ""),
+        ([], "", ""),
+    ],
+)
+def test_an_upper_layer_adds_replaces_and_deletes_paths(
+    stack: Stack, entries: list[bytes], added: str, removed: str
+) -> None:
+    paths = set(stack(BASE, tar(*entries)).files)
+    assert paths - BASE_PATHS == set(added.split())
+    assert BASE_PATHS - paths == set(removed.split())
+
+
+def test_a_directory_without_an_entry_gets_both_modes_that_runtimes_give_it(stack: Stack) -> None:
+    files = stack(BASE, tar(entry("etc/conf/b")), tar(entry("etc/conf/c"))).files
+    assert files["/etc/conf/"].mode == "0700 or 0755"
+    assert files["/etc/"].mode == "0755"
+
+
+def test_a_hard_link_equals_a_copy(stack: Stack) -> None:
+    linked = stack(tar(entry("a", "text"), hard_link("b", "a")))
+    assert linked.files == stack(tar(entry("b", "text"), entry("a", "text"))).files
+
+
+@pytest.mark.parametrize(
+    "entries",
+    [
+        [entry("bin/sh")],
+        [entry("bin/sh"), directory("bin")],
+        [entry("etc/passwd/x")],
+        [symlink("new", "etc"), entry("new/passwd")],
+        [entry("etc/passwd", b"13 comment=x\n", kind=tarfile.XGLTYPE)],
+        [entry(".wh..wh..opq")],
+        [entry("etc/.wh.passwd")],
+        [directory("etc"), entry("etc/.wh.passwd"), entry("etc/passwd")],
+        [directory("etc"), entry("etc/.wh.passwd", "contents")],
+        [directory("etc"), symlink("etc/.wh.passwd", "x")],
+        [directory("etc"), entry("etc/.wh..")],
+        [directory("etc"), entry("etc/.wh..wh.plnk")],
+        [directory(".wh.etc")],
+        [entry(".wh.a/b")],
+        [entry(".wh.a"), hard_link("b", ".wh.a")],
+        [directory("etc"), entry("etc/conf/b"), entry("etc/.wh..wh..opq")],
+        [hard_link("copy", "etc/passwd")],
+        [device("zero", 0)],
+        [device("zero", 4096)],
+        [entry("a", pax={"SCHILY.xattr.trusted.overlay.opaque": "y"})],
+        [entry("a", pax={"SCHILY.xattr.user.overlay.redirect": "y"})],
+        [entry("a", "1"), entry("a", "2")],
+        [entry("../a")],
+        [entry("a\N{RIGHT-TO-LEFT OVERRIDE}b")],
+        [entry(".")],
+        [with_field(entry("a"), 257, bytes(8))],
+        [entry("a"), bytes(1024), entry("b")],
+        [entry("BZh9")],
+    ],
+)
+def test_an_ambiguous_layer_is_named_and_leaves_no_files(stack: Stack, entries: list[bytes]) -> None:
+    layer = tar(*entries)
+    image = stack(BASE, layer)
+    assert image.incomplete
+    assert image.faulty_entries[0] == f"layer 2, {digest_of(layer)}"
+    assert not image.files
+
+
+def test_an_ordinary_device_is_accepted(stack: Stack) -> None:
+    assert stack(tar(device("null", 1))).files["/null"].mode == "0644, type 3, device 1:0"
+
+
+@pytest.mark.parametrize(
+    ("compress", "reason"),
+    [
+        (lambda data: gzip.compress(data[:512]) + gzip.compress(data[512:]), "eStargz and zstd:chunked"),
+        (lambda data: zstd(data[:512]) + zstd(data[512:]), "ask for plain gzip or zstd layers"),
+        (lambda data: gzip.compress(gzip.compress(data)), "is not a tar archive"),
+        (bz2.compress, "only some runtimes read"),
+        (lambda data: gzip.compress(data)[:-20], "truncated"),
+        (lambda data: data + bytes(512), "does not match its diff ID"),
+    ],
+)
+def test_unusual_compression_and_a_false_diff_id_are_refused(
+    stack: Stack, compress: Callable[[bytes], bytes], reason: str
+) -> None:
+    assert reason in stack(BASE, compress=compress).incomplete
+
+
+@pytest.mark.slow
+def test_a_cached_inventory_does_not_vouch_for_another_diff_id(tmp_path: Path) -> None:
+    cache = InventoryCache(str(tmp_path / "cache"))
+    honest = save(tmp_path, BASE, digest_of(BASE))
+    until = time.monotonic() + 60
+    assert not file_system.read_file_system([honest], cache, until=until).incomplete
+
+    false = replace(honest, diff_id=digest_of(b"another layer"))
+    assert "diff ID" in file_system.read_file_system([false], cache, until=until).incomplete
+
+
+def test_an_image_with_too_many_entries_is_refused(stack: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(file_system, "MAX_IMAGE_ENTRIES", 10)
+    assert not stack(BASE).incomplete
+    assert "more than 10 files" in stack(BASE, BASE).incomplete
+
+
+@pytest.mark.parametrize(
+    ("entries", "expected"),
+    [
+        ([entry("usr/bin/ping", "rebuilt\n", mode=0o755, pax={CAPABILITY: "1"})], {}),
+        ([entry("usr/bin/ping", "ping\n", mode=0o755, pax={CAPABILITY: "2"})], {"set-uid": "/usr/bin/ping"}),
+        ([entry("usr/bin/sh", mode=0o4755)], {"set-uid": "/usr/bin/sh"}),
+        ([entry("usr/bin/sh", mode=0o2755)], {"set-uid": "/usr/bin/sh"}),
+        ([entry("etc/passwd", "root\n")], {}),
+        ([entry("etc/passwd", "root\nspy\n")], {"controlling-file": "/etc/passwd"}),
+        ([entry("etc/passwd", "root\n", mode=0o666)], {"controlling-file": "/etc/passwd"}),
+        ([entry("etc/ld.so.preload")], {"controlling-file": "/etc/ld.so.preload"}),
+        ([symlink("etc/group", "group")], {"controlling-file": "/etc/group"}),
+        ([entry(".wh.etc")], {"controlling-file": "/etc/passwd"}),
+    ],
+)
+def test_new_privileges_and_changed_system_files_warn(
+    stack: Stack, entries: list[bytes], expected: dict[str, str]
+) -> None:
+    observations = find_changes(stack(BASE), stack(BASE, tar(*entries)), Versions())
+    assert {found.code: found.details[0].text for found in observations} == expected
+    assert all(found.severity == "warning" for found in observations)
+
+
+@pytest.mark.parametrize(
+    "link",
+    [
+        symlink("etc", "/data"),
+        symlink("etc", "../data/"),
+        directory("etc") + symlink("etc/passwd", "../data/passwd"),
+    ],
+)
+def test_a_system_file_behind_an_approved_link_still_warns(stack: Stack, link: bytes) -> None:
+    base = tar(link, entry("data/passwd", "root\n"))
+    (found,) = find_changes(stack(base), stack(base, tar(entry("data/passwd", "spy\n"))), Versions())
+    assert [detail.text for detail in found.details] == ["/etc/passwd"]
