@@ -43,7 +43,7 @@ def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_comm
 
     small_image("1.1", config={"config": {"User": "0"}}).place(registry, "1.1")
     people.run("rita", f"request widget@1.1 --image {registry.host}/widget:1.1 --yes")
-    assert "User: 0 (was 1000)" in people.run("alice", "review widget@1.1").text
+    assert "- │ User: 1000 + │ User: 0" in people.run("alice", "review widget@1.1").text
 
 
 def test_an_image_that_differs_from_the_registrys_cannot_be_approved_with_any_option(
