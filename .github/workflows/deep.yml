@@ -14,6 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         # The other parts cannot run in this unprivileged container. `alerts` and `signing-tools` need user namespaces.
+        # `builders` needs a root user who may mount file systems and run containers.
         # `compose`, `kubernetes`, and `systemd` need cgroup v1, and a root user who may create namespaces and cgroups.
         part: [act, benchmarks, extended, firefox, guides, installs, liveness, model, npm, recovery, registries, searches, site, vet, wine]
     runs-on: ubuntu-latest

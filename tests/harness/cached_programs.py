@@ -45,10 +45,13 @@ printf '#!/bin/sh\\nexec java -jar "%s/jsign.jar" "$@"\\n' "$PREFIX" >"$PREFIX/b
 chmod +x "$PREFIX/bin/jsign"
 """
 _RECIPES: Final = {
+    "buildctl": _go("github.com/moby/buildkit", "v0.35.2", "./cmd/buildctl"),
+    "buildkitd": _go("github.com/moby/buildkit", "v0.35.2", "./cmd/buildkitd"),
     "cosign": _conda("cosign", "3.0.4"),
     "crane": _conda("crane", "0.21.6"),
     "fulcio": _go("github.com/sigstore/fulcio", "v1.8.8", "."),
     "jsign": _Recipe("7.1", _JSIGN),
+    "ko": _conda("ko", "0.18.1"),
     # Kyverno versions before 1.19 cannot verify a Sigstore bundle with a public key.
     "kyverno": _go("github.com/kyverno/kyverno", "v1.19.0", "./cmd/cli/kubectl-kyverno"),
     "notation": _go("github.com/notaryproject/notation", "v1.3.2", "./cmd/notation"),

@@ -16,6 +16,7 @@ PARTS: Final = (
     "act",
     "alerts",
     "benchmarks",
+    "builders",
     "compose",
     "extended",
     "firefox",
