@@ -37,8 +37,12 @@ WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
 _PLAIN_ATTRIBUTE: Final = re.compile(rb"SCHILY\.xattr\.(?:security\..*|user\.pax\.flags)", re.DOTALL)
 """Other attributes could be instructions to the file system, such as ``trusted.overlay.redirect``."""
-_DEVICE_MAJORS: Final = range(1, 4096)
-"""To overlayfs, the device 0:0 is a whiteout. Linux keeps only 12 bits of the major number."""
+_FILE_ATTRIBUTES: Final = frozenset({b"SCHILY.xattr.security.capability", b"SCHILY.xattr.user.pax.flags"})
+"""These apply only to programs. On a directory, only some runtimes let an upper layer remove them."""
+_MAX_OWNER_ID: Final = 2**32 - 2
+"""Linux truncates or ignores a larger ID, so a file with such an owner could belong to root."""
+_MAX_DEVICE_MAJOR: Final = 2**12 - 1
+_MAX_DEVICE_MINOR: Final = 2**20 - 1
 _REMEDY: Final = "an image from a standard builder"
 
 
@@ -129,7 +133,15 @@ def _check_entry(entry: TarEntry, name: str, collector: FileCollector) -> None:
     _check_unambiguous(name or entry.is_directory, entry.name)
     _check_unambiguous(name not in collector.files, name)
     _check_unambiguous(all(map(_PLAIN_ATTRIBUTE.fullmatch, entry.attributes)), name)
-    _check_unambiguous(not entry.is_character_device or entry.device[0] in _DEVICE_MAJORS, name)
+    _check_unambiguous(
+        entry.is_file or entry.is_hard_link or _FILE_ATTRIBUTES.isdisjoint(entry.attributes), name
+    )
+    _check_unambiguous(max(map(int, entry.owner[:2])) <= _MAX_OWNER_ID, name)
+
+    # Linux truncates larger device numbers. To overlayfs, the character device 0:0 is a whiteout.
+    major, minor = entry.device
+    _check_unambiguous(major <= _MAX_DEVICE_MAJOR and minor <= _MAX_DEVICE_MINOR, name)
+    _check_unambiguous(major or not entry.is_character_device, name)
 
     # Only an empty file can be a whiteout, and nothing can be inside one or be a hard link to one.
     parent, _, base = name.rpartition("/")

@@ -28,8 +28,8 @@ def symlink(name: str, target: str) -> bytes:
     return entry(name, kind=tarfile.SYMTYPE, link=target)
 
 
-def device(name: str, major: int) -> bytes:
-    return with_field(entry(name, kind=tarfile.CHRTYPE), 329, b"%07o\0%07o\0" % (major, 0))
+def device(name: str, major: int, minor: int = 0, kind: bytes = tarfile.CHRTYPE) -> bytes:
+    return with_field(entry(name, kind=kind), 329, b"%07o\0%07o\0" % (major, minor))
 
 
 BASE = tar(
@@ -114,6 +114,21 @@ def test_a_directory_without_an_entry_gets_both_modes_that_runtimes_give_it(stac
     assert files["/etc/"].mode == "0755"
 
 
+@pytest.mark.parametrize(
+    "middle",
+    [[directory("etc"), entry("etc/.wh..wh..opq")], [directory("etc", 0o2775), entry("etc/.wh.conf")]],
+)
+def test_a_directory_needs_an_entry_if_it_could_get_the_mode_of_a_deleted_or_setgid_directory(
+    stack: Stack, middle: list[bytes]
+) -> None:
+    assert "omits a directory" in stack(BASE, tar(*middle), tar(entry("etc/conf/b"))).incomplete
+    assert not stack(BASE, tar(*middle), tar(directory("etc/conf"), entry("etc/conf/b"))).incomplete
+
+
+def test_an_existing_directory_below_a_setgid_directory_needs_no_entry(stack: Stack) -> None:
+    assert not stack(BASE, tar(directory("usr", 0o2775)), tar(entry("usr/bin/sh"))).incomplete
+
+
 def test_a_hard_link_equals_a_copy(stack: Stack) -> None:
     linked = stack(tar(entry("a", "text"), hard_link("b", "a")))
     assert linked.files == stack(tar(entry("b", "text"), entry("a", "text"))).files
@@ -141,6 +156,12 @@ def test_a_hard_link_equals_a_copy(stack: Stack) -> None:
         [hard_link("copy", "etc/passwd")],
         [device("zero", 0)],
         [device("zero", 4096)],
+        [device("disk", 4096, kind=tarfile.BLKTYPE)],
+        [device("null", 1, 2**20)],
+        [entry("a", mode=0o4755, pax={"uid": "4294967296"})],
+        [entry("a", pax={"gid": "4294967295"})],
+        [entry("a", kind=tarfile.DIRTYPE, pax={CAPABILITY: "1"})],
+        [directory("etc", 0o2775), entry("etc/conf/b")],
         [entry("a", pax={"SCHILY.xattr.trusted.overlay.opaque": "y"})],
         [entry("a", pax={"SCHILY.xattr.user.overlay.redirect": "y"})],
         [entry("a", "1"), entry("a", "2")],
