@@ -10,6 +10,10 @@ warning in the last two cases.
 
 With --histories, four real release histories with prereleases and backports are replayed through a
 coordinator. A critical finding fails the run unless release_histories.py lists it as verified to be true.
+
+With --images, five ordinary updates of a Python image are reviewed. The run fails if an update has a false
+alarm, or if its change begins after line 60 of the diff. This needs root, mmdebstrap, crane, and
+docker-registry.
 """
 
 import json
@@ -20,6 +24,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.attacks import ATTACKS, plant_edit, read_package, write_package
+from benchmarks.image_histories import review_images
 from benchmarks.pairs import PAIRS, POPULAR_PAIRS, Pair, fetch_package
 from benchmarks.release_histories import replay_histories
 from benchmarks.reviews import create_organization, fetch_or_exit, sign_despite_warnings, warnings_in
@@ -28,7 +33,7 @@ from tests.harness.process_org import ProcessOrg, open_process_org
 
 def main() -> int:
     parser = ArgumentParser(description=__doc__)
-    parser.add_argument("--only", metavar="NAME", help="use only this package")
+    parser.add_argument("--only", metavar="NAME", help="use only this package or image update")
     parser.add_argument(
         "--downloads", type=Path, metavar="DIRECTORY", help="keep the packages in this directory"
     )
@@ -36,7 +41,11 @@ def main() -> int:
     modes.add_argument("--popular", action="store_true", help="count the warnings for 30 other pairs")
     modes.add_argument("--attacks", action="store_true", help="review imitations of known attacks")
     modes.add_argument("--histories", action="store_true", help="review four real release histories")
+    modes.add_argument("--images", action="store_true", help="review five updates of a container image")
     options = parser.parse_args()
+    if options.images:
+        with TemporaryDirectory() as directory:
+            return int(not review_images((options.downloads or Path(directory)).resolve(), options.only))
     if options.attacks or options.histories:
         replay = _replay_attacks if options.attacks else replay_histories
         with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:

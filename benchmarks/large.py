@@ -97,7 +97,7 @@ def _run(team: ProcessOrg, person: str, line: str) -> Cost:
     terminal, program_end = os.openpty()
     process = team.spawn(person, line, stderr=program_end)
     os.close(program_end)
-    output, silence = _watch(terminal)
+    output, silence = watch_terminal(terminal)
     os.close(terminal)
 
     code, cost = read_cost(team.finish(process).out)
@@ -110,7 +110,7 @@ def _run(team: ProcessOrg, person: str, line: str) -> Cost:
     return cost
 
 
-def _watch(terminal: int) -> tuple[str, float]:
+def watch_terminal(terminal: int) -> tuple[str, float]:
     """Read until the command ends. Return its output, and the longest time without any."""
     output = b""
     times = [time.monotonic()]

@@ -19,6 +19,7 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "confirmation": ("--rounds 1", "", "Worst"),
     "failover": ("--help", "", "PgBouncer"),  # A full run needs Patroni, and takes minutes.
     "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
+    "image_costs": ("--smallest --rounds 1", "crane docker-registry", "The largest process"),
     "large": ("--smallest", "openssl", "The coordinator"),
     "ten_years": ("--help", "", "(default: 2.5)"),  # A separate test runs this script and the next.
     "ten_years_commands": ("--help", "", "new agent"),
@@ -88,6 +89,16 @@ def test_a_real_backport_is_compared_with_its_own_series() -> None:
 
     assert re.search(r"express +4\.19\.2 +baseline 4\.19\.1 +\d\d changed lines", output)
     assert "10 of 10 reviews have no unverified critical finding" in output
+
+
+@pytest.mark.deep("builders")
+@pytest.mark.timeout(1800)  # This builds two Debian systems.
+def test_ordinary_updates_of_a_real_image_are_readable_and_have_no_false_alarm() -> None:
+    for program in "crane", "docker-registry", "mmdebstrap":
+        if shutil.which(program) is None:
+            pytest.skip(f"the measurement false_alarms, for lack of {program}")
+
+    assert "5 of 5 updates begin within 60 lines" in output_of("benchmarks.false_alarms --images")
 
 
 def test_the_failover_script_detects_a_lost_statement_and_a_split_view() -> None:
