@@ -135,6 +135,7 @@ def gather_layers(
             is_alone=len(images) == 1 and not has_files,
             platforms=tuple(cache.locate(platforms)),
             earlier_platforms=tuple(cache.locate(image.earlier.platforms)) if image.earlier else None,
+            earlier_name=image.earlier_query.name if image.earlier_query else None,
             problems=arrange_findings(problems),
         )
         local_images.append(local_image)

@@ -86,9 +86,10 @@ def add_counterparts(
 ) -> tuple[ResolvedImage, ...]:
     """Look up the counterparts of the images that a requester typed. Other images already have theirs."""
     typed = [f"{IMAGE_SCHEME}{image.requested.repository}" for image in images if image.registries is None]
-    earlier_queries = (
-        _query_counterparts(agent, request, (*agent.settings.registries, *typed)) if typed else {}
-    )
+    if not typed:
+        return tuple(images)
+
+    earlier_queries = _query_counterparts(agent, request, (*agent.settings.registries, *typed))
     if not earlier_queries:
         return tuple(images)
     return _with_counterparts(images, earlier_queries, describe(list(earlier_queries.values())))
@@ -104,26 +105,40 @@ def _query_counterparts(agent: Agent, request: Request, allowed: tuple[str, ...]
     if baseline is None:
         return {}
 
-    images = images_in(request.artifacts)
-    earlier = {image.name: image for image in images_in(baseline.request.artifacts)}
-    if len(images) == len(earlier) == 1:  # A release's only image may have moved to another repository.
-        earlier = dict(zip([images[0].name], earlier.values(), strict=True))
-
     settings = agent.state.settings
     targets = () if isinstance(settings, Unreadable) else settings.targets_of(request.product)
 
     queries = {}
-    for image in images:
-        if old := earlier.get(image.name):
-            staging = [old.repository, image.repository]
-            destinations = [
-                str(target.location).removeprefix("oci:") for target in targets if target.staging in staging
-            ]
-            address, *others = (f"{place}@{old.digest}" for place in dict.fromkeys(staging + destinations))
-            queries[image.name] = ImageQuery(
-                address=address, fallbacks=tuple(others), name=old.name, registries=allowed
-            )
+    for image, old in _pair_images(images_in(request.artifacts), images_in(baseline.request.artifacts)):
+        repositories = [old.repository, image.repository]
+        for target in targets:
+            if target.staging in (old.repository, image.repository):
+                repositories.append(str(target.location).removeprefix("oci:"))
+
+        first, *others = (f"{repository}@{old.digest}" for repository in dict.fromkeys(repositories))
+        queries[image.name] = ImageQuery(
+            address=first, fallbacks=tuple(others), name=old.name, registries=allowed
+        )
     return queries
+
+
+def _pair_images(
+    images: Sequence[RequestedImage], earlier: Sequence[RequestedImage]
+) -> Iterator[tuple[RequestedImage, RequestedImage]]:
+    """Pair images by their repositories, which decide where they are delivered.
+
+    A requester chooses the names, and could swap them to have each image compared with another one. For the
+    same reason, images that share a repository have no counterparts.
+    """
+    if len(images) == len(earlier) == 1:  # A release's only image may have moved to another repository.
+        yield images[0], earlier[0]
+        return
+
+    for image in images:
+        new = [other for other in images if other.repository == image.repository]
+        old = [other for other in earlier if other.repository == image.repository]
+        if len(new) == len(old) == 1:
+            yield image, old[0]
 
 
 def _with_counterparts(

@@ -16,7 +16,7 @@ from signer_agent.inspection.images.model import LocalImage
 from signer_agent.inspection.images.settings import compare_settings
 from tests.harness.database_org import refuses
 from tests.oci.fake_registry import FakeRegistry, Reply
-from tests.oci.small_image import PLATFORMS, described, json_of, small_image
+from tests.oci.small_image import PLATFORMS, SmallImage, described, json_of, small_image
 
 DIGEST = "sha256:" + "0" * 64
 LAYER = {"mediaType": "application/vnd.oci.image.layer.v1.tar", "digest": DIGEST, "size": 1}
@@ -106,6 +106,58 @@ def test_labels_cannot_impersonate_runtime_settings_or_come_before_them(registry
         ("label User", "1000", False),
         ("config Image", '"x"', False),
     ]
+
+
+def changed_names(registry: FakeRegistry, old: SmallImage, new: SmallImage) -> dict[str, bool]:
+    """Return the name of each setting that differs, and whether that is a warning."""
+    old.place(registry, "old")
+    new.place(registry, "new")
+    queries = [ImageQuery(address=f"{registry.host}/widget:{tag}") for tag in ("old", "new")]
+    before, after = (found.platforms for found in lookup_worker.describe_all(queries))
+    image = LocalImage(name="widget", is_alone=True, platforms=after, earlier_platforms=before)
+    return {change.name: change.is_warning for change in compare_settings([image])}
+
+
+@pytest.mark.parametrize(
+    "platform",
+    [
+        {},
+        {"os": "linux", "variant": "amd64"},
+        {"os": "linux", "architecture": "amd64", "os.features": ["x"]},
+    ],
+)
+def test_another_way_to_select_a_platform_of_the_same_name_is_a_changed_setting(
+    registry: FakeRegistry, platform: dict[str, Any]
+) -> None:
+    old = small_image(platforms=["linux/amd64"])
+    (entry,) = old.index.read()["manifests"]
+    new = small_image(index={"manifests": [entry | {"platform": platform}]})
+    assert changed_names(registry, old, new) == {"Platform in the index": True}
+
+
+def test_an_entrys_annotation_cannot_hide_one_of_the_index(registry: FakeRegistry) -> None:
+    old = small_image(platforms=["linux/amd64"], index={"annotations": {"k": "good"}})
+    (entry,) = old.index.read()["manifests"]
+    decoys = {"of the index k": "good", "k": "good"}
+    new = small_image(index={"annotations": {"k": "evil"}, "manifests": [entry | {"annotations": decoys}]})
+    assert "index annotation k" in changed_names(registry, old, new)
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"config": {"config": {"Healthcheck": {"test": ["evil"], "Test": ["good"]}}}},
+        {"config": {"config": {"StopTimeout": 1, "stoptimeout": 2}}},
+        {"config": {"container_config": {"Healthcheck": {}}}},
+        {"index": {"annotations": {"large": "x" * (3 << 20)}}},
+    ],
+)
+def test_settings_with_a_hidden_meaning_or_an_excessive_size_are_refused(
+    registry: FakeRegistry, fields: dict[str, Any]
+) -> None:
+    small_image(**fields).place(registry, "1.0")
+    with refuses("image.malformed"):
+        inspect_image(registry.repository(), "1.0")
 
 
 def test_fields_that_only_go_programs_would_read_are_refused(registry: FakeRegistry) -> None:

@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Subject
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.finding_types import CHANGED_SETTINGS, read_findings, warning, write_findings
 from quorumseal.statements.policy_settings import Target
 from signer_agent.inspection.images.lookup import ImageQuery
 from signer_agent.inspection.images.lookup_worker import describe_all
@@ -151,6 +153,8 @@ def test_a_new_binary_warns_among_thousands_of_changed_ones(team: Team) -> None:
         ({"User": ""}, True),
         ({"Entrypoint": ["sh"]}, True),
         ({"Unknown": 1}, True),
+        ({"StopTimeout": 0}, True),
+        ({"Tty": False}, False),
         ({"Env": ["APP_VERSION=1.0"]}, True),
         ({"Env": ["PATH=/bin"]}, True),
         ({"Env": ["APP_VERSION=1.0", "PATH=/bin", "NEW_VERSION=1"]}, True),
@@ -317,3 +321,44 @@ def test_a_first_release_is_summarized_with_its_settings_and_json_lists_every_pa
 
     files = team.people.run("alice", "review widget@1.1 --diff --json").json["diff"]["files"]
     assert {"/app/main.py", "/lib/2099.so"} <= {file["name"] for file in files}
+
+
+def two_images(team: Team, version: str, names: str, users: str) -> dict[str, Any]:
+    """Return a request's fields for images in the repositories "widget" and "debug", with these names."""
+    artifacts = list[Subject]()
+    for repository, name, user in zip(("widget", "debug"), names.split(), users.split(), strict=False):
+        team.push(version, config={"User": user})
+        for (_, reference), manifest in list(team.registry.manifests.items()):
+            team.registry.manifests[f"copies/{repository}", reference] = manifest
+        address = f"{team.registry.host}/copies/{repository}:{version}"
+        artifacts += next(describe_all([ImageQuery(address=address, name=name)])).artifacts
+    return {"version": version, "artifacts": tuple(artifacts)}
+
+
+def test_images_are_paired_by_repository_even_if_the_requester_swaps_their_names(team: Team) -> None:
+    team.people.org.release(**two_images(team, "1.0", "widget debug", "app root"))
+    team.people.org.submit_request(**two_images(team, "1.1", "debug widget", "root app"))
+    assert team.warnings() == {"changed-settings": "warning"}
+
+
+def test_an_image_that_the_release_no_longer_has_is_named(team: Team) -> None:
+    team.people.org.release(**two_images(team, "1.0", "widget debug", "app root"))
+    team.people.org.submit_request(**two_images(team, "1.1", "widget", "app"))
+    assert team.warnings() == {}
+    assert "that this release does not have │ debug" in team.people.run("alice", "review widget@1.1").text
+
+
+@pytest.mark.parametrize(("kept", "expected"), [([], {}), (["lib.so.1.0"], {"cannot-show": "warning"})])
+def test_a_binary_with_the_new_version_in_its_name_is_new_unless_it_replaces_the_old_one(
+    team: Team, kept: list[str], expected: dict[str, str]
+) -> None:
+    files = [entry(name, b"\0\0\0") for name in (*kept, "lib.so.1.1")]
+    team.update(tar(*files), old=[tar(entry("lib.so.1.0", b"\0\0\0"))])
+    assert team.warnings() == expected
+
+
+def test_a_signed_list_of_settings_that_is_cut_has_the_true_total() -> None:
+    names = [f"Env {number:0150}" for number in range(2501)]
+    (signed,) = read_findings(write_findings([warning(CHANGED_SETTINGS, "Settings", names)]))
+    assert len(signed.details) < 2000
+    assert signed.message == "Settings (2,501 in all)"
