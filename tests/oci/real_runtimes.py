@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Unpacks stacks of layers with containerd, Buildah, and umoci, and describes the resulting file systems.
+
+Each runtime is a context manager that yields a function from an image's number to its file system. The
+function raises ``CalledProcessError`` if the runtime cannot unpack the image. Only root can use them.
+"""
+
+import hashlib
+import json
+import os
+import stat
+import subprocess
+import tarfile
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.proofs.strict_json.values import digest_of
+from signer_agent.inspection.inventory import ContainedFile
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+
+Tree = dict[str, ContainedFile]
+Unpack = Callable[[int], Tree]
+PROGRAMS: Final = ("containerd", "ctr", "buildah", "umoci")
+_TAG: Final = "org.opencontainers.image.ref.name"
+_DEVICES: Final = {stat.S_IFCHR: (3, "a device"), stat.S_IFBLK: (4, "a device"), stat.S_IFIFO: (6, "a pipe")}
+
+
+def write_layout(layout: Path, stacks: Mapping[int, Sequence[bytes]]) -> None:
+    """Write an OCI layout that has an image for each stack, with the stack's number as its tag."""
+    (layout / "blobs/sha256").mkdir(parents=True)
+
+    def add(data: bytes, kind: str) -> dict[str, object]:
+        digest = digest_of(data)
+        (layout / "blobs" / digest.replace(":", "/")).write_bytes(data)
+        return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest, "size": len(data)}
+
+    manifests = []
+    for number, layers in stacks.items():
+        rootfs = {"type": "layers", "diff_ids": [digest_of(layer) for layer in layers]}
+        config = {"os": "linux", "architecture": "amd64", "rootfs": rootfs}
+        manifest = {
+            "schemaVersion": 2,
+            "config": add(json.dumps(config).encode(), "config.v1+json"),
+            "layers": [add(layer, "layer.v1.tar") for layer in layers],
+        }
+        tag = {"annotations": {_TAG: str(number)}}
+        manifests.append(add(json.dumps(manifest).encode(), "manifest.v1+json") | tag)
+
+    (layout / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": manifests}))
+    (layout / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
+
+
+def _find_image(layout: Path, number: int) -> tuple[str, str]:
+    """Return the digest of an image's manifest, and the chain ID of its last layer."""
+    manifests = json.loads((layout / "index.json").read_bytes())["manifests"]
+    (digest,) = (found["digest"] for found in manifests if found["annotations"][_TAG] == str(number))
+    first, *others = json.loads((layout / "blobs" / digest.replace(":", "/")).read_bytes())["layers"]
+    chain_id = first["digest"]
+    for layer in others:
+        chain_id = digest_of(f"{chain_id} {layer['digest']}".encode())
+    return digest, chain_id
+
+
+def read_tree(root: Path) -> Tree:
+    """Describe a directory in the review's notation, without using the review's code."""
+    tree = {"/": _describe(root)}
+    for parent, directories, files in os.walk(root):
+        for name in directories + files:
+            path = Path(parent, name)
+            if not os.path.lexists(path):
+                continue  # overlayfs lists a whiteout that deletes nothing, although nobody can open it.
+            slash = "/" if stat.S_ISDIR(path.lstat().st_mode) else ""
+            tree[f"/{path.relative_to(root)}{slash}"] = _describe(path)
+    return tree
+
+
+def _describe(path: Path) -> ContainedFile:
+    status = path.lstat()
+    kind = stat.S_IFMT(status.st_mode)
+    parts = [] if kind == stat.S_IFLNK else [f"{stat.S_IMODE(status.st_mode):04o}"]
+    if status.st_uid or status.st_gid:
+        parts.append(f"owner {status.st_uid}:{status.st_gid}")
+
+    link = os.readlink(path) if kind == stat.S_IFLNK else ""  # noqa: PTH115 - Path would remove "./".
+    if kind in _DEVICES:
+        number, link = _DEVICES[kind]
+        parts.append(f"type {number}, device {os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
+
+    attributes = []
+    for key in sorted(os.listxattr(path, follow_symlinks=False)):
+        attributes.append((f"SCHILY.xattr.{key}".encode(), os.getxattr(path, key, follow_symlinks=False)))
+    if attributes:
+        parts.append(f"extended attributes {hashlib.sha256(repr(attributes).encode()).hexdigest()[:32]}")
+
+    contents = path.read_bytes() if kind == stat.S_IFREG else b""
+    digest = "" if kind == stat.S_IFDIR else hashlib.sha256(link.encode() or contents).hexdigest()
+    return ContainedFile(size=len(contents), digest=digest, link=link, mode=", ".join(parts))
+
+
+def _run(*words: str | Path) -> str:
+    ended = subprocess.run(words, capture_output=True, text=True, check=True, timeout=MAX_WAIT_SECONDS)
+    return ended.stdout.strip()
+
+
+def _read_and_unmount(root: Path) -> Tree:
+    try:
+        return read_tree(root)
+    finally:
+        _run("umount", root)
+
+
+@contextmanager
+def _containerd(snapshotter: str, layout: Path, directory: Path) -> Iterator[Unpack]:
+    socket = directory / "socket"
+    ctr = partial(_run, "ctr", "--address", socket)
+    with tarfile.open(directory / "images.tar", "w") as archive:
+        archive.add(layout, ".")
+
+    def unpack(number: int) -> Tree:
+        # "ctr images mount" would be shorter, but it ignores the choice of a snapshotter.
+        digest, chain_id = _find_image(layout, number)
+        ctr("snapshots", "unpack", f"--snapshotter={snapshotter}", digest)
+        printed = ctr(
+            "snapshots", f"--snapshotter={snapshotter}", "prepare", "--mounts", str(number), chain_id
+        )
+        assert f"snapshotter.v1.{snapshotter}/" in printed
+        (mount,) = json.loads(printed)
+        root = directory / str(number)
+        root.mkdir()
+        _run("mount", "-t", mount["Type"], "-o", ",".join(mount["Options"]), mount["Source"], root)
+        return _read_and_unmount(root)
+
+    config = directory / "config.toml"
+    config.write_text(
+        'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n'
+    )
+    words = [
+        f"--config={config}",
+        f"--address={socket}",
+        f"--root={directory}/root",
+        f"--state={directory}/run",
+    ]
+    with (directory / "log.txt").open("wb") as log:
+        daemon = subprocess.Popen(["containerd", *words], stdout=log, stderr=log)
+    try:
+        eventually(lambda: socket.exists() or daemon.poll() is not None, "containerd's socket")
+        assert daemon.poll() is None, (directory / "log.txt").read_text()
+        ctr("images", "import", "--no-unpack", "--base-name=example.test/stack", directory / "images.tar")
+        yield unpack
+    finally:
+        daemon.terminate()
+        daemon.wait(MAX_WAIT_SECONDS)
+
+
+@contextmanager
+def _buildah(driver: str, layout: Path, directory: Path) -> Iterator[Unpack]:
+    policy = directory / "policy.json"
+    policy.write_text('{"default": [{"type": "insecureAcceptAnything"}]}')
+
+    def unpack(number: int) -> Tree:
+        # Buildah reads its whole store at each start, so each image gets an empty one.
+        with TemporaryDirectory(dir=directory) as store:
+            words = [f"--root={store}/root", f"--runroot={store}/run", f"--storage-driver={driver}"]
+            if driver == "overlay":
+                words.append("--storage-opt=overlay.skip_mount_home=true")
+            source = f"oci:{layout}:{number}"
+            container = _run("buildah", *words, "from", "--quiet", f"--signature-policy={policy}", source)
+            root = Path(_run("buildah", *words, "mount", container))
+            return _read_and_unmount(root) if driver == "overlay" else read_tree(root)
+
+    yield unpack
+
+
+@contextmanager
+def _umoci(layout: Path, directory: Path) -> Iterator[Unpack]:
+    def unpack(number: int) -> Tree:
+        root = directory / str(number)
+        _run("umoci", "raw", "unpack", f"--image={layout}:{number}", root)
+        return read_tree(root)
+
+    yield unpack
+
+
+RUNTIMES: Final = {
+    "containerd-overlayfs": partial(_containerd, "overlayfs"),
+    "containerd-native": partial(_containerd, "native"),
+    "buildah-overlay": partial(_buildah, "overlay"),
+    "buildah-vfs": partial(_buildah, "vfs"),
+    "umoci": partial(_umoci),
+}
+"""Each takes an OCI layout, and an empty directory with a short path for its own files."""
