@@ -21,6 +21,7 @@ SEEDS: Final = Path(__file__).parent / "seeds"
 MODULES: Final = {
     "verifier": "bundle status",
     "archives": "archives",
+    "layers": "layers",
     "documents": "trust checkpoints signatures keys texts",
     "log": "log statements passkeys policy copies",
     "wire": "invitations call-tokens transfers messages",

@@ -4,10 +4,11 @@
 import pytest
 
 from quorumseal.proofs.signatures.dsse import Envelope
+from signer_agent.inspection.contents import image_file_system
 from signer_agent.inspection.formats import tar_archive
 from tests.fuzz.attacker import CompromiseLevel, honest_drafts
 from tests.fuzz.target import CORPUS, NAMES, FalseAcceptanceError, load_target, name_of, read_corpus
-from tests.fuzz.targets import phone
+from tests.fuzz.targets import layers, phone
 from tests.fuzz.targets.verifier import judge
 from tests.signer_agent.inspection.archives import entry
 
@@ -68,6 +69,15 @@ def test_the_oracle_notices_a_reader_that_overlooks_a_file(monkeypatch: pytest.M
     monkeypatch.setattr(tar_archive, "add_entry", lambda *_, **__: None)
     with pytest.raises(FalseAcceptanceError):
         load_target("archives").read(b"\2" + entry("package/a.js", "1"))
+
+
+def test_the_oracle_notices_a_whiteout_that_deletes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    stack = b"\0" + entry("a") + layers.NEXT_LAYER + entry(".wh.a")
+    assert layers.read(stack)
+
+    monkeypatch.setattr(image_file_system, "_remove_replaced", lambda *_: None)
+    with pytest.raises(FalseAcceptanceError):
+        layers.read(stack)
 
 
 @pytest.mark.slow
