@@ -130,10 +130,6 @@ def _pair_images(
     A requester chooses the names, and could swap them to have each image compared with another one. For the
     same reason, images that share a repository have no counterparts.
     """
-    if len(images) == len(earlier) == 1:  # A release's only image may have moved to another repository.
-        yield images[0], earlier[0]
-        return
-
     for image in images:
         new = [other for other in images if other.repository == image.repository]
         old = [other for other in earlier if other.repository == image.repository]

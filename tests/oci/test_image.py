@@ -135,6 +135,31 @@ def test_another_way_to_select_a_platform_of_the_same_name_is_a_changed_setting(
     assert changed_names(registry, old, new) == {"Platform in the index": True}
 
 
+def test_a_config_that_stops_naming_its_platform_is_a_changed_setting(registry: FakeRegistry) -> None:
+    old = small_image(platforms=["linux/amd64"])
+    new = small_image(platforms=["linux/amd64"], config={"os": "", "architecture": ""})
+    assert changed_names(registry, old, new) == {"Platform in the config": True}
+
+
+@pytest.mark.parametrize(
+    ("second", "is_changed"), [({"variant": "v2"}, True), ({"architecture": "arm"}, False)]
+)
+def test_the_order_of_an_index_is_a_setting_only_among_the_variants_of_one_architecture(
+    registry: FakeRegistry, second: dict[str, str], is_changed: bool
+) -> None:
+    entries = []
+    for fields in {}, second:
+        part = small_image(platforms=["linux/amd64"], config=fields)
+        part.place(registry, "part")
+        (entry,) = part.index.read()["manifests"]
+        entries.append(entry | {"platform": entry["platform"] | fields})
+
+    old, new = (small_image(index={"manifests": order}) for order in (entries, entries[::-1]))
+    assert changed_names(registry, old, new) == (
+        {"Variants before it in the index": True} if is_changed else {}
+    )
+
+
 def test_an_entrys_annotation_cannot_hide_one_of_the_index(registry: FakeRegistry) -> None:
     old = small_image(platforms=["linux/amd64"], index={"annotations": {"k": "good"}})
     (entry,) = old.index.read()["manifests"]

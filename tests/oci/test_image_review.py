@@ -341,6 +341,12 @@ def test_images_are_paired_by_repository_even_if_the_requester_swaps_their_names
     assert team.warnings() == {"changed-settings": "warning"}
 
 
+def test_a_releases_only_image_is_new_if_it_comes_from_another_repository(team: Team) -> None:
+    team.people.org.release(**team.push("1.0"))
+    team.people.org.submit_request(**two_images(team, "1.1", "widget", "app"))
+    assert team.warnings()["new-artifact"] == "warning"
+
+
 def test_an_image_that_the_release_no_longer_has_is_named(team: Team) -> None:
     team.people.org.release(**two_images(team, "1.0", "widget debug", "app root"))
     team.people.org.submit_request(**two_images(team, "1.1", "widget", "app"))
