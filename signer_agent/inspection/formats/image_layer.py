@@ -133,9 +133,8 @@ def _check_entry(entry: TarEntry, name: str, collector: FileCollector) -> None:
     _check_unambiguous(name or entry.is_directory, entry.name)
     _check_unambiguous(name not in collector.files, name)
     _check_unambiguous(all(map(_PLAIN_ATTRIBUTE.fullmatch, entry.attributes)), name)
-    _check_unambiguous(
-        entry.is_file or entry.is_hard_link or _FILE_ATTRIBUTES.isdisjoint(entry.attributes), name
-    )
+    is_regular = entry.is_file or entry.is_hard_link
+    _check_unambiguous(is_regular or _FILE_ATTRIBUTES.isdisjoint(entry.attributes), name)
     _check_unambiguous(max(map(int, entry.owner[:2])) <= _MAX_OWNER_ID, name)
 
     # Linux truncates larger device numbers. To overlayfs, the character device 0:0 is a whiteout.
