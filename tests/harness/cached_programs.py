@@ -45,8 +45,8 @@ printf '#!/bin/sh\\nexec java -jar "%s/jsign.jar" "$@"\\n' "$PREFIX" >"$PREFIX/b
 chmod +x "$PREFIX/bin/jsign"
 """
 _RECIPES: Final = {
-    "buildctl": _go("github.com/moby/buildkit", "v0.35.2", "./cmd/buildctl"),
-    "buildkitd": _go("github.com/moby/buildkit", "v0.35.2", "./cmd/buildkitd"),
+    "buildctl": _go("github.com/moby/buildkit", "v0.35.1", "./cmd/buildctl"),
+    "buildkitd": _go("github.com/moby/buildkit", "v0.35.1", "./cmd/buildkitd"),
     "cosign": _conda("cosign", "3.0.4"),
     "crane": _conda("crane", "0.21.6"),
     "fulcio": _go("github.com/sigstore/fulcio", "v1.8.8", "."),
