@@ -127,8 +127,8 @@ def _pair_images(
 ) -> Iterator[tuple[RequestedImage, RequestedImage]]:
     """Pair images by their repositories, which decide where they are delivered.
 
-    A requester chooses the names, and could swap them to have each image compared with another one. For the
-    same reason, images that share a repository have no counterparts.
+    A requester chooses the names, and could swap them to have each image compared with another one. If
+    several images share a repository, only their names could pair them, so they are not compared.
     """
     for image in images:
         new = [other for other in images if other.repository == image.repository]

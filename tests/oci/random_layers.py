@@ -53,7 +53,7 @@ _ATTRIBUTES: Final = (
 def find_files(layers: Sequence[bytes]) -> dict[str, ContainedFile] | None:
     """Return the review's file system for these uncompressed layers, or None if it refuses them."""
     files = {"/": ContainedFile(size=0, digest="", mode=DEFAULT_DIRECTORY_MODE)}
-    deleted = set[str]()
+    replaced = set[str]()
     for number, layer in enumerate(layers):
         with TemporaryFile(buffering=0) as file:
             file.write(layer)
@@ -61,7 +61,7 @@ def find_files(layers: Sequence[bytes]) -> dict[str, ContainedFile] | None:
         if inventory.incomplete:
             return None
         try:
-            apply_layer(files, deleted, inventory, number)
+            apply_layer(files, replaced, inventory, number)
         except UnreadableArtifactError:
             return None
     return files

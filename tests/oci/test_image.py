@@ -142,9 +142,15 @@ def test_a_config_that_stops_naming_its_platform_is_a_changed_setting(registry: 
 
 
 @pytest.mark.parametrize(
-    ("second", "is_changed"), [({"variant": "v2"}, True), ({"architecture": "arm"}, False)]
+    ("second", "is_changed"),
+    [
+        ({"variant": "v2"}, True),
+        ({"architecture": "x86_64"}, True),
+        ({"os": "Linux"}, True),
+        ({"architecture": "arm"}, False),
+    ],
 )
-def test_the_order_of_an_index_is_a_setting_only_among_the_variants_of_one_architecture(
+def test_the_order_of_an_index_is_a_setting_only_if_two_platforms_could_fit_one_computer(
     registry: FakeRegistry, second: dict[str, str], is_changed: bool
 ) -> None:
     entries = []
@@ -155,9 +161,7 @@ def test_the_order_of_an_index_is_a_setting_only_among_the_variants_of_one_archi
         entries.append(entry | {"platform": entry["platform"] | fields})
 
     old, new = (small_image(index={"manifests": order}) for order in (entries, entries[::-1]))
-    assert changed_names(registry, old, new) == (
-        {"Variants before it in the index": True} if is_changed else {}
-    )
+    assert changed_names(registry, old, new) == ({"Position in the index": True} if is_changed else {})
 
 
 def test_an_entrys_annotation_cannot_hide_one_of_the_index(registry: FakeRegistry) -> None:

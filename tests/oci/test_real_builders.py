@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The review accepts the images of real builders, and lists the paths that differ in umoci's trees."""
+"""The review accepts the images of real builders, and lists the paths that differ in umoci's trees.
+
+The builds download packages from Debian, npm, and Maven Central.
+"""
 
 import json
 import shutil

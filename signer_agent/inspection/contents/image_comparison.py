@@ -90,16 +90,16 @@ def compare_image(
         old = _read_platform(earlier, cache, comparer)
 
         observations, platform_changes = _compare_files(old, new, comparer, is_first=inputs.is_first)
-        is_compared = old is not None and not old.incomplete
+        has_old_files = old is not None and not old.incomplete
         result = ComparedPlatform(
-            new=platform, old=earlier if is_compared else None, observations=observations
+            new=platform, old=earlier if has_old_files else None, observations=observations
         )
         compared.append(result)
         if new.incomplete:
             continue
 
         for change in platform_changes:
-            identity = is_compared, change.name, _identify(change.old), _identify(change.new)
+            identity = has_old_files, change.name, _identify(change.old), _identify(change.new)
             _, platforms = changes.setdefault(identity, (change, []))
             platforms.append(result)
         if len(changes) > MAX_CHANGES:
@@ -113,8 +113,8 @@ def compare_image(
     groups = _group_changes(image, list(changes.values()))
     findings += _merge_observations(image, compared)
     if image.platforms and len(sizes) == len(image.platforms):
-        is_compared = all(platform.old for platform in compared)
-        counts = _count(groups, len(paths), sizes, is_compared=is_compared)
+        are_all_compared = all(platform.old for platform in compared)
+        counts = _count(groups, len(paths), sizes, is_compared=are_all_compared)
     else:
         counts = FileCounts(is_read=False)
     return ImageComparison(findings=findings, groups=groups, counts=counts)

@@ -37,8 +37,6 @@ WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
 _PLAIN_ATTRIBUTE: Final = re.compile(rb"SCHILY\.xattr\.(?:security\..*|user\.pax\.flags)", re.DOTALL)
 """Other attributes could be instructions to the file system, such as ``trusted.overlay.redirect``."""
-_FILE_ATTRIBUTES: Final = frozenset({b"SCHILY.xattr.security.capability", b"SCHILY.xattr.user.pax.flags"})
-"""These apply only to programs. On a directory, only some runtimes let an upper layer remove them."""
 _MAX_OWNER_ID: Final = 2**32 - 2
 """Linux truncates or ignores a larger ID, so a file with such an owner could belong to root."""
 _MAX_DEVICE_MAJOR: Final = 2**12 - 1
@@ -132,12 +130,14 @@ def _check_entry(entry: TarEntry, name: str, collector: FileCollector) -> None:
     _check_unambiguous(not collector.outside and not is_misleading(name), entry.name)
     _check_unambiguous(name or entry.is_directory, entry.name)
     _check_unambiguous(name not in collector.files, name)
-    _check_unambiguous(all(map(_PLAIN_ATTRIBUTE.fullmatch, entry.attributes)), name)
-    is_regular = entry.is_file or entry.is_hard_link
-    _check_unambiguous(is_regular or _FILE_ATTRIBUTES.isdisjoint(entry.attributes), name)
     _check_unambiguous(max(map(int, entry.owner[:2])) <= _MAX_OWNER_ID, name)
 
-    # Linux truncates larger device numbers. To overlayfs, the character device 0:0 is a whiteout.
+    # Only some runtimes let an upper layer remove an attribute from a directory.
+    _check_unambiguous(entry.is_file or entry.is_hard_link or not entry.attributes, name)
+    _check_unambiguous(all(map(_PLAIN_ATTRIBUTE.fullmatch, entry.attributes)), name)
+
+    # Linux truncates larger device numbers. To overlayfs, the character device 0:0 is a whiteout, and no
+    # other character device has the major number 0.
     major, minor = entry.device
     _check_unambiguous(major <= _MAX_DEVICE_MAJOR and minor <= _MAX_DEVICE_MINOR, name)
     _check_unambiguous(major or not entry.is_character_device, name)

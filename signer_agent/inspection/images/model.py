@@ -50,7 +50,7 @@ class LocalImage(JsonObject):
     platforms: tuple[ImagePlatform, ...]
     """The platforms, of which there are none if the lookup failed."""
     earlier_platforms: tuple[ImagePlatform, ...] | None = None
-    """The counterpart's platforms. There are none if its lookup failed, and None means no counterpart."""
+    """The counterpart's platforms. This is None without a counterpart, and empty if its lookup failed."""
     earlier_name: str | None = None
     problems: tuple[Finding, ...] = ()
     """The findings that say why some layers, or the counterpart, are unavailable."""

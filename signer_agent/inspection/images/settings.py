@@ -2,8 +2,8 @@
 """Compares the settings, labels, and annotations of images with those of the previous release.
 
 Any runtime setting or variable can change what a container runs, and every language adds variables of its
-own, so no list of dangerous names could be complete. Every change is therefore a warning, except for a new
-version number.
+own, so no list of dangerous names could be complete. Every change to one is therefore a warning, except for
+a new version number.
 
 A value can be a secret. The findings, which are signed and kept, therefore have only the names.
 """

@@ -105,7 +105,7 @@ def read(data: bytes) -> bool:
     compress = _COMPRESSIONS[sum(data[:1]) % len(_COMPRESSIONS)]
     layers = [with_checksums(part) for part in data[1:].split(NEXT_LAYER)[:_MAX_LAYERS]]
     files = dict[str, ContainedFile]()
-    deleted = set[str]()
+    replaced = set[str]()
     for number, layer in enumerate(layers):
         with TemporaryFile(buffering=0) as file:
             file.write(compress(layer))
@@ -116,7 +116,7 @@ def read(data: bytes) -> bool:
 
         previous = Inventory(format=ArchiveFormat.IMAGE, files=dict(files))
         try:
-            image_file_system.apply_layer(files, deleted, inventory, number)
+            image_file_system.apply_layer(files, replaced, inventory, number)
         except AmbiguousArchiveError:
             return False
         find_changes(previous, Inventory(format=ArchiveFormat.IMAGE, files=files), Versions())

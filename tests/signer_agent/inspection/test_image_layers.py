@@ -125,6 +125,13 @@ def test_a_directory_needs_an_entry_if_it_could_get_the_mode_of_a_deleted_or_set
     assert not stack(BASE, tar(*middle), tar(directory("etc/conf"), entry("etc/conf/b"))).incomplete
 
 
+def test_a_directory_needs_an_entry_if_it_could_get_its_mode_through_a_replaced_link(stack: Stack) -> None:
+    linked = tar(directory("x"), directory("x/conf", 0o777), entry("srv", kind=tarfile.SYMTYPE, link="x"))
+    lower = linked, tar(entry(".wh.x"), directory("srv"))
+    assert "omits a directory" in stack(*lower, tar(directory("srv"), entry("srv/conf/f"))).incomplete
+    assert not stack(*lower, tar(directory("srv/conf"), entry("srv/conf/f"))).incomplete
+
+
 def test_an_existing_directory_below_a_setgid_directory_needs_no_entry(stack: Stack) -> None:
     assert not stack(BASE, tar(directory("usr", 0o2775)), tar(entry("usr/bin/sh"))).incomplete
 
@@ -164,6 +171,7 @@ def test_a_hard_link_equals_a_copy(stack: Stack) -> None:
         [directory("etc", 0o2775), entry("etc/conf/b")],
         [entry("a", pax={"SCHILY.xattr.trusted.overlay.opaque": "y"})],
         [entry("a", pax={"SCHILY.xattr.user.overlay.redirect": "y"})],
+        [entry("a", kind=tarfile.DIRTYPE, pax={"SCHILY.xattr.security.other": "1"})],
         [entry("a", "1"), entry("a", "2")],
         [entry("../a")],
         [entry("a\N{RIGHT-TO-LEFT OVERRIDE}b")],
