@@ -123,6 +123,16 @@ def test_a_change_on_one_platform_names_that_platform(team: Team) -> None:
     assert "linux/arm64: /app/main.py" in team.diff()
 
 
+def test_the_diff_lists_the_alpine_packages_that_have_another_version(team: Team) -> None:
+    database = "C:Q1a=\nP:busybox\nV:1.37.0-r8\nA:x86_64\n\nC:Q1b=\nP:musl\nV:{}\np:so:libc.so.1=1\n\n"
+    old, new = (tar(entry("lib/apk/db/installed", database.format(one))) for one in ("1.2.5-r8", "1.2.5-r9"))
+    team.update(new, old=[old])
+
+    lines = team.diff().splitlines()
+    assert lines.index("- │ musl 1.2.5-r8") + 1 == lines.index("+ │ musl 1.2.5-r9")
+    assert "+ │ busybox 1.37.0-r8" not in lines
+
+
 def test_a_base_update_of_more_files_than_an_approval_can_name_is_readable_and_calm(team: Team) -> None:
     team.update(base("3.0.17", 2100), app(45), old=[base("3.0.15", 2100), app()])
 
