@@ -12,6 +12,7 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import CHANGED_SETTINGS, read_findings, warning, write_findings
 from quorumseal.statements.policy_settings import Target
+from signer_agent.inspection.images.download import LayerDownload, download
 from signer_agent.inspection.images.lookup import ImageQuery
 from signer_agent.inspection.images.lookup_worker import describe_all
 from tests.harness.cli_org import CliOrg
@@ -244,6 +245,26 @@ def test_a_withheld_or_false_layer_is_named_and_never_counted_or_cached(
     assert "0 changed" not in shown
     assert "0 files" not in shown
     assert not list(team.cache.glob(f"*{digest.removeprefix('sha256:')}*"))
+
+
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="Only Linux has a device that is always full.")
+def test_a_full_disk_is_not_blamed_on_the_network(registry: FakeRegistry, tmp_path: Path) -> None:
+    layer = tar(entry("large", bytes(1 << 20)))
+    small_image(layers=[layer]).place(registry, "1.0")
+    draft, path = tmp_path / "draft", tmp_path / "layer"
+    draft.symlink_to("/dev/full")
+
+    image = ImageQuery(address=f"{registry.host}/widget:1.0")
+    wanted = LayerDownload(
+        digest=digest_of(layer), size=len(layer), image=image, path=str(path), draft=str(draft)
+    )
+    (result,) = download([wanted])
+
+    assert result.failure
+    assert result.failure.is_unavailable
+    assert result.failure.reason == "a layer could not be saved: No space left on device"
+    assert str(tmp_path) in result.failure.next_step
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_a_refused_layer_is_critical_and_never_counted(team: Team) -> None:

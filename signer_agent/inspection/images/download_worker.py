@@ -6,6 +6,7 @@ The process reads ``LayerDownloads`` from standard input and writes ``LayerResul
 
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
 
@@ -43,13 +44,24 @@ def download_all(wanted: LayerDownloads) -> Iterator[LayerResult]:
 
 def _save_layer(repository: Repository, layer: LayerDownload) -> None:
     draft = Path(layer.draft)
-    try:
+
+    def write(chunk: bytes) -> None:
+        with _reporting_disk_errors(draft.parent):  # The HTTP client would blame an OSError on the network.
+            file.write(chunk)
+
+    with _reporting_disk_errors(draft.parent):
         with draft.open("wb") as file:
-            repository.copy_layer(layer.digest, layer.size, file.write)
+            repository.copy_layer(layer.digest, layer.size, write)
         draft.replace(layer.path)
+
+
+@contextmanager
+def _reporting_disk_errors(cache: Path) -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
         reason = f"a layer could not be saved: {error.strerror}"
-        raise ImageError("service.failed", reason, "Free up disk space, and try again.") from None
+        raise ImageError("service.failed", reason, f"Free up disk space for {cache}.") from None
 
 
 def main() -> None:

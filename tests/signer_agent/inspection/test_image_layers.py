@@ -132,6 +132,11 @@ def test_a_directory_needs_an_entry_if_it_could_get_its_mode_through_a_replaced_
     assert not stack(*lower, tar(directory("srv/conf"), entry("srv/conf/f"))).incomplete
 
 
+def test_an_opaque_whiteout_in_a_new_directory_replaces_nothing(stack: Stack) -> None:
+    lower = tar(directory("app"), entry("app/.wh..wh..opq"))
+    assert "/app/lib/f" in stack(lower, tar(entry("app/lib/f"))).files
+
+
 def test_an_existing_directory_below_a_setgid_directory_needs_no_entry(stack: Stack) -> None:
     assert not stack(BASE, tar(directory("usr", 0o2775)), tar(entry("usr/bin/sh"))).incomplete
 
