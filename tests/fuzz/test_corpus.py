@@ -75,7 +75,7 @@ def test_the_oracle_notices_a_whiteout_that_deletes_nothing(monkeypatch: pytest.
     stack = b"\0" + entry("a") + layers.NEXT_LAYER + entry(".wh.a")
     assert layers.read(stack)
 
-    monkeypatch.setattr(image_file_system, "_remove_replaced", lambda *_: None)
+    monkeypatch.setattr(image_file_system, "_remove_replaced", lambda *_: set())
     with pytest.raises(FalseAcceptanceError):
         layers.read(stack)
 

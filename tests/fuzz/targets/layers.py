@@ -135,7 +135,7 @@ def seeds() -> Iterator[bytes]:
     uppers = [
         directory("a") + entry("a/.wh.b"),
         directory("./a") + entry("./a/c") + entry("./a/.wh..wh..opq"),
-        entry(".wh.a") + NEXT_LAYER + entry("a/c/d"),
+        entry(".wh.a") + NEXT_LAYER + directory("a") + directory("a/c") + entry("a/c/d"),
         entry("a/b", "2") + hard_link("/c", "a/b"),
         directory("etc") + entry("etc/passwd", mode=0o4755),
         entry("a/passwd", pax={"SCHILY.xattr.security.capability": "1", "uid": "1"}),
