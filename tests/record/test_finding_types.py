@@ -159,9 +159,10 @@ def test_git_commits_come_only_from_the_findings_about_a_job_or_provenance() -> 
     assert git_commits([*found, *found]) == ("a" * 40, "b" * 64)
 
 
-def test_the_settings_of_an_image_are_shown_but_not_recorded() -> None:
-    settings = tuple(f"Env: TOKEN{number}=hunter2" for number in range(12))
-    image = fact("image", "widget, linux/amd64", settings)
+def test_a_list_of_settings_that_was_cut_says_how_long_it_was() -> None:
+    names = [f"Env V{number}" for number in range(2001)]
+    (arranged,) = arrange_findings([warning("changed-settings", "Settings", names)])
 
-    assert arrange_findings([image])[0].excerpt == settings
-    assert read_findings(write_findings([image])) == (fact("image", "widget, linux/amd64"),)
+    assert arranged.message == "Settings (2,001 in all)"
+    assert arranged.details == tuple(names[:2000])
+    assert read_findings(write_findings([arranged])) == (arranged,)
