@@ -13,7 +13,7 @@ from tempfile import TemporaryFile
 from typing import Final
 
 from quorumseal.proofs.strict_json.values import digest_of
-from signer_agent.inspection.contents.image_file_system import apply_layer
+from signer_agent.inspection.contents.image_file_system import LayerHistory, apply_layer
 from signer_agent.inspection.formats.decompression import UnreadableArtifactError
 from signer_agent.inspection.formats.image_layer import read_layer
 from signer_agent.inspection.inventory import DEFAULT_DIRECTORY_MODE, ContainedFile
@@ -53,7 +53,7 @@ _ATTRIBUTES: Final = (
 def find_files(layers: Sequence[bytes]) -> dict[str, ContainedFile] | None:
     """Return the review's file system for these uncompressed layers, or None if it refuses them."""
     files = {"/": ContainedFile(size=0, digest="", mode=DEFAULT_DIRECTORY_MODE)}
-    replaced = set[str]()
+    history = LayerHistory()
     for number, layer in enumerate(layers):
         with TemporaryFile(buffering=0) as file:
             file.write(layer)
@@ -61,7 +61,7 @@ def find_files(layers: Sequence[bytes]) -> dict[str, ContainedFile] | None:
         if inventory.incomplete:
             return None
         try:
-            apply_layer(files, replaced, inventory, number)
+            apply_layer(files, history, inventory, number)
         except UnreadableArtifactError:
             return None
     return files

@@ -227,7 +227,7 @@ def buildkit(write_application: Builder, output: str) -> Builder:
         write_application(build)
         script = f"""
             buildkitd --containerd-worker=false --oci-worker-net=host --oci-worker-snapshotter=overlayfs &
-            buildctl --wait build --frontend dockerfile.v0 --opt attest:provenance=mode=min \\
+            buildctl --wait --timeout 120 build --frontend dockerfile.v0 --opt attest:provenance=mode=min \\
                 --local context=context --local dockerfile=context \\
                 --output type=image,name={build.image},push=true,{output}"""
         _run_isolated(build.directory, script)

@@ -50,8 +50,9 @@ def find_differences(listed: Tree, unpacked: Tree) -> dict[str, str]:
 def compare(stacks: Mapping[int, list[bytes]]) -> dict[str, dict[int, dict[str, str]]]:
     """Return the differences for each runtime, and for each stack that the runtime can unpack."""
     results: dict[str, dict[int, dict[str, str]]] = {runtime: {} for runtime in RUNTIMES}
-    # The path of pytest's temporary directory can be too long for containerd's socket.
-    with TemporaryDirectory() as temporary, ExitStack() as running:
+    # The path of pytest's temporary directory can be too long for containerd's socket. Buildah makes the path
+    # an image name, in which no part may end with an underscore.
+    with TemporaryDirectory(suffix="runtimes") as temporary, ExitStack() as running:
         layout = Path(temporary, "layout")
         write_layout(layout, stacks)
         unpackers = {}

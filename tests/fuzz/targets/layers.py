@@ -105,7 +105,7 @@ def read(data: bytes) -> bool:
     compress = _COMPRESSIONS[sum(data[:1]) % len(_COMPRESSIONS)]
     layers = [with_checksums(part) for part in data[1:].split(NEXT_LAYER)[:_MAX_LAYERS]]
     files = dict[str, ContainedFile]()
-    replaced = set[str]()
+    history = image_file_system.LayerHistory()
     for number, layer in enumerate(layers):
         with TemporaryFile(buffering=0) as file:
             file.write(compress(layer))
@@ -116,7 +116,7 @@ def read(data: bytes) -> bool:
 
         previous = Inventory(format=ArchiveFormat.IMAGE, files=dict(files))
         try:
-            image_file_system.apply_layer(files, replaced, inventory, number)
+            image_file_system.apply_layer(files, history, inventory, number)
         except AmbiguousArchiveError:
             return False
         find_changes(previous, Inventory(format=ArchiveFormat.IMAGE, files=files), Versions())
@@ -135,7 +135,7 @@ def seeds() -> Iterator[bytes]:
     uppers = [
         directory("a") + entry("a/.wh.b"),
         directory("./a") + entry("./a/c") + entry("./a/.wh..wh..opq"),
-        entry(".wh.a") + NEXT_LAYER + directory("a") + directory("a/c") + entry("a/c/d"),
+        entry(".wh.a") + NEXT_LAYER + entry("a/c/d"),
         entry("a/b", "2") + hard_link("/c", "a/b"),
         directory("etc") + entry("etc/passwd", mode=0o4755),
         entry("a/passwd", pax={"SCHILY.xattr.security.capability": "1", "uid": "1"}),

@@ -132,8 +132,14 @@ def test_a_directory_needs_an_entry_if_it_could_get_its_mode_through_a_replaced_
     assert not stack(*lower, tar(directory("srv/conf"), entry("srv/conf/f"))).incomplete
 
 
+def test_ko_can_omit_directories_below_a_link_that_it_replaces(stack: Stack) -> None:
+    debian = tar(directory("run"), directory("var"), entry("var/run", kind=tarfile.SYMTYPE, link="/run"))
+    data = tar(directory("var"), directory("var/run"), directory("var/run/ko"), entry("var/run/ko/css/a"))
+    assert stack(debian, data).files["/var/run/ko/css/"].mode == "0755"
+
+
 def test_an_opaque_whiteout_in_a_new_directory_replaces_nothing(stack: Stack) -> None:
-    lower = tar(directory("app"), entry("app/.wh..wh..opq"))
+    lower = tar(directory("lib", 0o700), directory("app"), entry("app/.wh..wh..opq"))
     assert "/app/lib/f" in stack(lower, tar(entry("app/lib/f"))).files
 
 
