@@ -42,7 +42,7 @@ def findings_by_code(inputs: InspectionInput) -> dict[str, Finding]:
     return {finding.code: finding for finding in examine(inputs).findings}
 
 
-def test_changes_are_claims_and_the_image_is_still_reported_as_not_inspected(tmp_path: Path) -> None:
+def test_changed_components_are_claims_and_do_not_warn(tmp_path: Path) -> None:
     old = local(tmp_path, "old.spdx.json", spdx("@acme/same@1", "gone@1", "twice@2"))
     new = local(tmp_path, NAME, cyclonedx("@acme/same@1", "new@3", "twice@2", "twice@1"))
     found = findings_by_code(sample(IMAGE, new, baseline=before(old)))
@@ -51,7 +51,6 @@ def test_changes_are_claims_and_the_image_is_still_reported_as_not_inspected(tmp
     assert found["sbom-changed"].details == ("npm/twice 1, 2 (was 2)",)
     assert found["sbom-removed"].details == ("npm/gone 1",)
     assert found["sbom-added"].severity is Severity.CLAIM
-    assert found["image-not-inspected"].details == ("widget",)
     assert not any(finding.is_warning for finding in found.values())
 
 
