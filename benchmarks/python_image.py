@@ -18,8 +18,8 @@ from quorumseal.frozen import Frozen
 
 FIXED_LINE: Final = "SESSION_COOKIE_SECURE = True"
 _FAULTY_LINE: Final = "SESSION_COOKIE_SECURE = False"
-_DEBIAN: Final = "deb http://deb.debian.org/debian bookworm main"
-_DEBIAN_SECURITY: Final = "deb http://deb.debian.org/debian-security bookworm-security main"
+_IN_NAMESPACES: Final = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
+"""Ensures that even a failed command leaves no mount or process behind."""
 
 
 class PythonImage(Frozen):
@@ -46,7 +46,8 @@ class PythonImage(Frozen):
         """Return the image's layers from the bottom up."""
         base = cache / ("debian-updated.tar.gz" if self.has_security_updates else "debian.tar.gz")
         packages = cache / f"django-{self.django}-run-{self.pip_run}.tar.gz"
-        application = cache / f"app-{self.django}-{'fixed' if self.has_fix else 'faulty'}.tar.gz"
+        edition = "fixed" if self.has_fix else "faulty"
+        application = cache / f"app-{self.django}-{edition}.tar.gz"
 
         cache.mkdir(parents=True, exist_ok=True)
         if not packages.exists():
@@ -61,26 +62,17 @@ class PythonImage(Frozen):
         return [base, packages, application]
 
     def _build_base(self, layer: Path) -> None:
-        sources = [_DEBIAN, _DEBIAN_SECURITY] if self.has_security_updates else [_DEBIAN]
-        # The namespaces ensure that even a failure leaves no mount or process behind.
-        command = [
-            "unshare",
-            "--mount",
-            "--pid",
-            "--fork",
-            "--kill-child",
-            "--mount-proc",
-            "mmdebstrap",
-            "--quiet",
-        ]
+        command = [*_IN_NAMESPACES, "mmdebstrap", "--quiet"]
         command += ["--variant=minbase", "--include=ca-certificates,python3", "--skip=output/dev"]
         command += ["--dpkgopt=force-unsafe-io"]
         command += [f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "locale", "man")]
-        # Both bases have the same list of sources, as two builds of a published base image do.
-        command += ['--customize-hook=echo "' + _DEBIAN + '" >"$1/etc/apt/sources.list"']
+        if not self.has_security_updates:
+            # The option itself must not remain in the image, where it would appear as a change.
+            command += ['--aptopt=APT::Default-Release "bookworm"']
+            command += ['--customize-hook=rm "$1/etc/apt/apt.conf.d/99mmdebstrap"']
 
         draft = layer.with_name(f"draft-{layer.name}")
-        subprocess.run([*command, "bookworm", draft, *sources], stdin=subprocess.DEVNULL, check=True)
+        subprocess.run([*command, "bookworm", draft], stdin=subprocess.DEVNULL, check=True)
         draft.rename(layer)
 
     def _build_packages(self, layer: Path) -> None:
