@@ -27,9 +27,8 @@ class ImageTeam:
     def request(self, version: str, layers: Sequence[Path]) -> str:
         """Push an image with these layers, request its release, and return the name of that release."""
         address = self.address_of(version)
-        _run_crane(
-            "append", "--oci-empty-base", "--new_tag", address, *(f"--new_layer={one}" for one in layers)
-        )
+        layer_options = [f"--new_layer={layer}" for layer in layers]
+        _run_crane("append", "--oci-empty-base", "--new_tag", address, *layer_options)
 
         settings = [
             "--set-platform=linux/amd64",

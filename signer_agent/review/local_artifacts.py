@@ -48,7 +48,9 @@ class ArtifactSources(Frozen):
     @property
     def arguments(self) -> str:
         """What a suggested command needs after its release, so that it looks at the same things."""
-        words = [*map(shell_quote, self.paths), *(["--no-layers"] if self.skips_layers else [])]
+        words = [shell_quote(path) for path in self.paths]
+        if self.skips_layers:
+            words.append("--no-layers")
         return "".join(f" {word}" for word in words)
 
 

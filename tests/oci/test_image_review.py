@@ -76,9 +76,8 @@ class Team:
 
     def warnings(self, options: str = "") -> dict[str, str]:
         findings = self.people.run("alice", f"review widget@1.1 --json {options}").json["findings"]
-        return {
-            one["code"]: one["severity"] for one in findings if one["severity"] in ("warning", "critical")
-        }
+        warnings = [finding for finding in findings if finding["severity"] in ("warning", "critical")]
+        return {warning["code"]: warning["severity"] for warning in warnings}
 
     def diff(self, options: str = "") -> str:
         """Return the diff without the review that follows it."""
@@ -126,7 +125,8 @@ def test_a_change_on_one_platform_names_that_platform(team: Team) -> None:
 
 def test_the_diff_lists_the_alpine_packages_that_have_another_version(team: Team) -> None:
     database = "C:Q1a=\nP:busybox\nV:1.37.0-r8\nA:x86_64\n\nC:Q1b=\nP:musl\nV:{}\np:so:libc.so.1=1\n\n"
-    old, new = (tar(entry("lib/apk/db/installed", database.format(one))) for one in ("1.2.5-r8", "1.2.5-r9"))
+    old = tar(entry("lib/apk/db/installed", database.format("1.2.5-r8")))
+    new = tar(entry("lib/apk/db/installed", database.format("1.2.5-r9")))
     team.update(new, old=[old])
 
     lines = team.diff().splitlines()

@@ -213,12 +213,16 @@ def _count(
     groups: Sequence[ChangeGroup], files: int, sizes: Sequence[tuple[int, int]], *, is_compared: bool
 ) -> FileCounts:
     changes = [change for group in groups for change in group.changes]
+    changed = {change.name for change in changes if change.old and change.new}
+    added = {change.name for change in changes if change.old is None}
+    removed = {change.name for change in changes if change.new is None}
+
     return FileCounts(
         is_compared=is_compared,
         files=files,
         size=max(size for size, _ in sizes),
-        changed=len({change.name for change in changes if change.old and change.new}),
-        added=len({change.name for change in changes if change.old is None}),
-        removed=len({change.name for change in changes if change.new is None}),
+        changed=len(changed),
+        added=len(added),
+        removed=len(removed),
         previous_size=max(previous_size for _, previous_size in sizes),
     )
