@@ -22,7 +22,7 @@ from quorumseal.statements.image_file_split import RequestedImage, digest_text
 from quorumseal.statements.policy_settings import published_images
 from quorumseal.system.files import read_bytes
 from quorumseal.verification.bundle_discovery import check_bundle_name
-from quorumseal.verification.error_messages import explaining
+from quorumseal.verification.error_messages import explain, explaining
 from quorumseal.verification.hashed_files import explaining_bundle
 from quorumseal.verification.result import VerificationResult, VerifyOptions
 from quorumseal.verification.root_changes import has_dangerous_root
@@ -37,15 +37,37 @@ _ApprovedImage: TypeAlias = tuple[RequestedImage, ImageReference]
 
 
 def verify_image_reference(address: str, context: TrustContext, options: VerifyOptions) -> VerificationResult:
-    """Verify that the image reference ``address`` belongs to an approved release.
-
-    Anyone with push access can attach arbitrary data to an image, so each attached bundle is verified
-    separately, and the first bundle that passes is used. ``options.bundle`` replaces the attachments.
-    """
+    """Verify that the image reference ``address`` belongs to an approved release."""
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
-    digest = repository.fetch_manifest(reference.tag_or_digest).digest
 
+    digest = reference.digest
+    try:
+        digest = repository.fetch_manifest(reference.tag_or_digest).digest
+        return _verify_with_any_bundle(repository, address, digest, context, options)
+    except UserFacingError as error:
+        # A withdrawal removes the bundle, so only the status file can still say why the image is refused.
+        if exit_code_of(error.code) is not ExitCode.REVOKED:
+            _check_not_revoked(digest, context, options.product)
+        raise
+
+
+def _check_not_revoked(digest: str, context: TrustContext, product: str | None) -> None:
+    """Refuse a digest that a revocation lists. Only a bundle could show that the revocation was lifted."""
+    for revocation in context.list_revocations():
+        digests = {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
+        if digest in digests and product in (None, revocation.product):
+            error = QuorumsealError("release.revoked", release=f"{revocation.product} {revocation.version}")
+            raise explain(error, organization=context.trust.organization) from None
+
+
+def _verify_with_any_bundle(
+    repository: Repository, address: str, digest: str, context: TrustContext, options: VerifyOptions
+) -> VerificationResult:
+    """Verify an image with the first attached bundle that passes, or else only with ``options.bundle``.
+
+    Anyone with push access can attach arbitrary data to an image, so each bundle is verified separately.
+    """
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
     if options.bundle is not None:
         with explaining(organization=context.trust.organization, document=options.bundle):
