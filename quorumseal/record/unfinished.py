@@ -19,7 +19,7 @@ from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.replay.statement_checks import read_declaration
 from quorumseal.replay.vetoes import read_veto
-from quorumseal.statements.notes import Declaration, DeliveryOutcome, Receipt, Report
+from quorumseal.statements.notes import Declaration, DeliveryOutcome, GoAhead, Receipt, Report
 from quorumseal.statements.policy_settings import products_of
 
 
@@ -60,9 +60,13 @@ def _find_undelivered(product: str, state: LogState, history: LogHistory, at: da
 
     commits = find_backward(history, index_keys.released(product))
     for commit in _recent(commits, MAX_REQUEST_AGE, at):
-        declarations = _declarations(commit, history)
-        receipts = (declaration for declaration in declarations if isinstance(declaration, Receipt))
-        delivered = {receipt.target for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED}
+        delivered = set[str]()
+        for declaration in _declarations(commit, history):
+            if isinstance(declaration, GoAhead):
+                delivered.clear()  # A go-ahead repeats the delivery of an image.
+            elif isinstance(declaration, Receipt) and declaration.outcome is DeliveryOutcome.DELIVERED:
+                delivered.add(declaration.target)
+
         if not targets <= delivered:
             yield approved_request(history, commit)
 

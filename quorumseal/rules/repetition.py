@@ -18,6 +18,7 @@ from quorumseal.replay.escalation import has_link
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.vetoes import late_vetoes, omitted_vetoes
+from quorumseal.statements.image_file_split import placeholders_for
 from quorumseal.statements.notes import require_readable
 
 
@@ -35,17 +36,20 @@ def choose_repeated(
     Raises:
         QuorumsealError: ``request.not_repeatable``, with the cause ``author``, ``key``, or ``objection``.
     """
-    release = ceremonies[0].release
+    facts = {
+        "release": ceremonies[0].release,
+        "artifacts": placeholders_for(artifact.uri for artifact in ceremonies[-1].request.artifacts),
+    }
     authored = _find_authored(name, ceremonies)
-    require(bool(authored), "request.not_repeatable", cause="author", release=release)
+    require(bool(authored), "request.not_repeatable", cause="author", **facts)
 
     # The coordinator can name anyone in a job's request, so that never replaces a request that they signed.
     signed = [ceremony for ceremony in authored if ceremony.request.signer == name]
     repeated = max(reversed(signed or authored), key=lambda ceremony: ceremony.request.signed_at)
 
-    require(_has_trusted_keys(repeated, state), "request.not_repeatable", cause="key", release=release)
+    require(_has_trusted_keys(repeated, state), "request.not_repeatable", cause="key", **facts)
     is_opposed = _is_opposed(repeated, ceremonies, state, history)
-    require(not is_opposed, "request.not_repeatable", cause="objection", release=release)
+    require(not is_opposed, "request.not_repeatable", cause="objection", **facts)
 
     require_readable(repeated.notes)  # A newer version may have added terms that a repetition must not drop.
     return repeated

@@ -52,7 +52,7 @@ def check_target_files(request: Request, settings: PolicySettings | Unreadable, 
                 continue
 
             missing = pattern.replace("{version}", request.version)
-            if target.staging:
+            if target.is_image:
                 raise QuorumsealError("request.target_files", target=target.name, staging=missing)
             raise QuorumsealError("request.target_files", target=target.name, pattern=missing)
 

@@ -8,6 +8,10 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 
 IMAGE_SCHEME: Final = "oci://"
+_ONLY_FILES: Final = "FILE"
+_ONLY_IMAGES: Final = "--image IMAGE"
+_FILES_AND_IMAGES: Final = "FILE --image IMAGE"
+ARTIFACT_PLACEHOLDERS: Final = (_ONLY_FILES, _ONLY_IMAGES, _FILES_AND_IMAGES)
 
 
 class RequestedImage(Frozen):
@@ -62,3 +66,11 @@ def images_in(artifacts: Iterable[Subject]) -> tuple[RequestedImage, ...]:
 def files_in(artifacts: Iterable[Subject]) -> tuple[Subject, ...]:
     """Return the artifacts that are files, as opposed to container images."""
     return tuple(artifact for artifact in artifacts if not artifact.uri)
+
+
+def placeholders_for(uris: Iterable[str | None]) -> str:
+    """Return what stands for a new build in a suggested command, given the ``uri`` of each artifact."""
+    are_images = [bool(uri) for uri in uris]
+    if not any(are_images):
+        return _ONLY_FILES
+    return _ONLY_IMAGES if all(are_images) else _FILES_AND_IMAGES

@@ -71,9 +71,22 @@ def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
         text += f", because {reason}"
     if has_failed(delivery) or delivery.state is DeliveryState.FAILED:
         text += " (the cause is in the publisher's output)"
-    if delivery.may_be_public and delivery.state in _INCOMPLETE:
-        text += "; some files may be public, because the log does not say what an attempt uploaded"
+    if remark := _describe_remains(delivery):
+        text += f"; {remark}"
     return severity, text
+
+
+def _describe_remains(delivery: DeliveryRecord) -> str:
+    """Return a clause about what the target may have, if the state alone would mislead."""
+    if delivery.may_keep_latest:
+        return 'the tag "latest" may still name the revoked image, because no other release is valid there'
+    if delivery.state not in _INCOMPLETE:
+        return ""
+    if delivery.was_delivered:
+        return "the proofs from its earlier delivery may be outdated"
+    if delivery.may_be_public:
+        return "some files may be public, because the log does not say what an attempt uploaded"
+    return ""
 
 
 def delivery_line(delivery: DeliveryRecord) -> str:

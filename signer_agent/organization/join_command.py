@@ -43,6 +43,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.image_file_split import placeholders_for
 from quorumseal.statements.policy_settings import PolicySettings, threshold_keys_of
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -407,7 +408,10 @@ def _draw_first_steps(agent: Agent, screen: Screen, settings: PolicySettings, pr
         agent.home.command("policy show --trust trust.json"),
     )
     trust_path = suggested_trust_path(agent.require_trust().organization)
-    verify = f"quorumseal verify FILE --trust {trust_path} --product {product} --version 1.0"
+    targets = settings.targets_of(product)
+    images = [target for target in targets if target.is_image]
+    verified = f"--image {str(images[0].location).removeprefix('oci:')}:1.0" if images else "FILE"
+    verify = f"quorumseal verify {verified} --trust {trust_path} --product {product} --version 1.0"
     screen.command("They keep it outside their download directory, and verify a release with:", verify)
 
     if job := settings.job_of(product):
@@ -415,7 +419,10 @@ def _draw_first_steps(agent: Agent, screen: Screen, settings: PolicySettings, pr
         tag = settings.tag_of(product, "1.0")
         screen.command(label, f"git tag {tag} && git push origin HEAD {tag}")
     else:
-        screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
+        requested = placeholders_for(target.staging for target in targets)
+        screen.command(
+            "To request your first release:", agent.home.command(f"request {product}@1.0 {requested}")
+        )
 
 
 def _draw_holder(agent: Agent, state: LogState, screen: Screen, product: str) -> None:

@@ -99,9 +99,10 @@ def deliver(connect: Connect, address: str, *, is_latest: bool) -> None:
             record.expect_referrers_api()
         for signatures in signed:
             _attach_signatures(repository, image, signatures, marker, record)
-        referrers.push_attachment(
-            repository, image.digest, BUNDLE_TYPE, bundle, annotations=marker, record=record
-        )
+        for digest in map(digest_text, image.subjects):  # A user may know only one platform's digest.
+            referrers.push_attachment(
+                repository, digest, BUNDLE_TYPE, bundle, annotations=marker, record=record
+            )
         for name, sbom in sboms.items():
             referrers.push_attachment(
                 repository, image.digest, sbom_media_type(name), sbom, annotations=marker, record=record
@@ -116,11 +117,11 @@ def deliver(connect: Connect, address: str, *, is_latest: bool) -> None:
         raise
 
 
-def withdraw(connect: Connect, address: str) -> None:
-    """Remove everything that was attached for the release. The image and its tags stay.
+def withdraw(connect: Connect, address: str, *, moves_latest: bool) -> None:
+    """Move ``latest`` away from the release, and remove its attachments. The image and its version tag stay.
 
     The digests come from the publisher's own copy of the log, so the coordinator cannot hold up a withdrawal.
-    Every digest is attempted before the first error is raised, so that as little as possible stays signed.
+    Every step is attempted before the first error is raised, so that as little as possible stays signed.
     """
     repository = connect(address, True)
     product = _variable("QUORUMSEAL_PRODUCT")
@@ -129,6 +130,13 @@ def withdraw(connect: Connect, address: str) -> None:
     record = _record(address, product, version)
 
     digests = _variable("QUORUMSEAL_IMAGES").split()
+    tag_failure = None
+    if moves_latest:
+        try:
+            _move_latest(repository, revoked=digests)
+        except UserFacingError as failure:
+            tag_failure = failure
+
     failures = []
     for digest in digests:
         try:
@@ -139,6 +147,29 @@ def withdraw(connect: Connect, address: str) -> None:
     if failures:
         raise failures[0]
     sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
+
+    if tag_failure:
+        tag_failure.lead = f"The signatures are withdrawn, but {repository}:latest was not moved"
+        tag_failure.next_step = "Move or delete that tag, or add --no-latest to both commands in agent.toml."
+        raise tag_failure
+
+
+def _move_latest(repository: Repository, *, revoked: list[str]) -> None:
+    """Move ``latest`` from a revoked image to the fallback, if any. Not every registry can delete a tag."""
+    fallback = os.getenv("QUORUMSEAL_FALLBACK_IMAGE")
+    if fallback and _may_be_latest(repository, revoked):
+        _set_tag(repository, "latest", repository.fetch_manifest(fallback))
+        sys.stdout.write(f"Moved {repository}:latest back to {fallback}.\n")
+
+
+def _may_be_latest(repository: Repository, digests: list[str]) -> bool:
+    try:
+        latest = repository.find_manifest("latest")
+    except ImageError as error:
+        if error.code == "image.blocked":
+            return True  # Harbor hides which image a tag names once that image has lost its signatures.
+        raise
+    return latest is not None and latest.digest in digests
 
 
 def _check_location(address: str) -> None:
@@ -351,7 +382,7 @@ def main(arguments: list[str]) -> int:
     """Deliver or withdraw the release in the publisher's environment variables, and return the exit code."""
     parser = ArgumentParser(prog="quorumseal-target image", allow_abbrev=False)
     parser.add_argument("--withdraw", action="store_true", help="remove the release's proofs")
-    parser.add_argument("--no-latest", action="store_true", help="never set the tag latest")
+    parser.add_argument("--no-latest", action="store_true", help="never set or move the tag latest")
     parser.add_argument(
         "--allow", action="append", default=[], metavar="URL", help="trust an internal server"
     )
@@ -368,7 +399,7 @@ def main(arguments: list[str]) -> int:
     try:
         _check_location(options.repository)
         if options.withdraw:
-            withdraw(connect, options.repository)
+            withdraw(connect, options.repository, moves_latest=not options.no_latest)
         else:
             is_latest = bool(os.getenv("QUORUMSEAL_LATEST")) and not options.no_latest
             deliver(connect, options.repository, is_latest=is_latest)

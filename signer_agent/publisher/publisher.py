@@ -232,13 +232,14 @@ class _Worker:
         return 0
 
     def _track_new_releases(self, agent: Agent, target: Target) -> None:
-        """Add the releases that are new, or all releases again after a new policy, revocation, or setting."""
+        """Add the releases that are new, or all releases again if a finished one may have more work."""
         state = agent.state
         history = agent.history
         basis = (
             state.policy.digest,
             state.first,
             history.find(index_keys.revocations(target.product), newest=1),
+            history.find(index_keys.GO_AHEADS, newest=1) if target.is_image else None,
             agent.settings,
         )
         if basis != self._basis:
@@ -310,7 +311,7 @@ def _is_due(delivery: Delivery, *, at: datetime) -> bool:
 
 
 def _is_finished(delivery: Delivery, *, can_withdraw: bool) -> bool:
-    """Return whether only a new policy or revocation could give the publisher more work for a delivery."""
+    """Return whether only a new policy, revocation, or go-ahead could give the publisher more work."""
     if delivery.is_revoked:
         is_worth_attempting = can_withdraw or delivery.state is DeliveryState.WITHDRAWING
         return delivery.due is None or not is_worth_attempting

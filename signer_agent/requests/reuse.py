@@ -10,6 +10,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.repetition import choose_repeated
+from quorumseal.statements.image_file_split import placeholders_for
 from quorumseal.statements.notes import find_ticket, require_readable
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
@@ -34,7 +35,10 @@ def choose_reused_request(agent: Agent, release: ReleaseId) -> CeremonyState:
 
     reused = choose_repeated(agent.settings.name, ceremonies, agent.state, agent.history)
     if find_lost_objection(agent.home, reused.request, agent.history):
-        raise QuorumsealError("request.not_repeatable", cause="objection", release=release.argument)
+        artifacts = placeholders_for(artifact.uri for artifact in reused.request.artifacts)
+        raise QuorumsealError(
+            "request.not_repeatable", cause="objection", release=release.argument, artifacts=artifacts
+        )
 
     if reused.request.signer != agent.settings.name:
         _check_job_is_proved(agent, reused)

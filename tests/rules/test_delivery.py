@@ -11,7 +11,7 @@ from quorumseal.rules.delivery import (
     REASONS,
     DeliveryReason,
     deliveries_of,
-    find_latest_valid,
+    find_fallback,
     is_latest,
     predict_emergency,
 )
@@ -551,13 +551,15 @@ def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_nume
 
 def test_the_fallback_for_latest_is_the_highest_version_that_is_delivered_and_valid() -> None:
     org = publishing_org()
-    assert find_latest_valid(INDEX, org.state, org.store, at=org.now) is None
+    assert find_fallback(INDEX, org.state, org.store, at=org.now) is None
     for version in "10.0", "9.0", "11.0", "12.0", "14.0rc1":
         report(org, org.release(version), "started delivered")
     org.release("13.0")
     org.release("12.0", "revoke")
     org.release("11.0", "hold")
-    assert find_latest_valid(INDEX, org.state, org.store, at=org.now) == "10.0"
+    fallback = find_fallback(INDEX, org.state, org.store, at=org.now)
+    assert fallback is not None
+    assert fallback.request.version == "10.0"
 
 
 def test_a_stolen_key_pauses_delivery_only_until_it_is_blocked() -> None:
@@ -676,7 +678,7 @@ def test_a_submitted_version_counts_as_higher_but_is_no_fallback(outcome: str) -
     org = publishing_org()
     report(org, org.release("2.0"), f"started {outcome}")
     assert not is_latest(org.release(), INDEX, org.state, org.store, at=org.now)
-    assert find_latest_valid(INDEX, org.state, org.store, at=org.now) is None
+    assert find_fallback(INDEX, org.state, org.store, at=org.now) is None
 
 
 @pytest.mark.slow
