@@ -19,6 +19,7 @@ from signer_agent.release_key.create_command import COMPARE_FILES, verify_comman
 from tests.harness.documents import GOOD, MINUTE, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret
+from tests.harness.skopeo import require_skopeo
 from tests.release_key.consumer_commands import (
     COSIGN_ATTESTATION,
     COSIGN_SIGNATURE,
@@ -246,10 +247,10 @@ def test_no_statement_of_a_release_key_has_the_sha256_of_a_file_as_a_subject(tmp
 
 
 @SLOW
-@pytest.mark.skipif(not shutil.which("skopeo"), reason="standard tools, for lack of skopeo")
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
     """skopeo verifies with podman's library. The image is in a directory, so no registry is needed."""
+    require_skopeo()
     config = hashlib.sha256(b"{}").hexdigest()
     kind = "application/vnd.oci.image.config.v1+json"
     described = {"mediaType": kind, "digest": f"sha256:{config}", "size": 2}
