@@ -16,6 +16,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 pytestmark = pytest.mark.slow
 INIT = "coordinator init acme --product widget --signer alice=engineering --signer bob=security"
 PUBLISHER = "--publisher 'pypi:widget https://pypi.acme.example/simple'"
+IMAGE_PUBLISHER = "--publisher 'oci:registry.acme.example/widget ci.acme.example:5000/widget'"
 JOB = "--job github.com/acme/widget=456789 --account alice=583231"
 HOLDERS = "--holder eng-1 --holder sec-1 --holder rel-1"
 
@@ -214,6 +215,10 @@ def test_a_repository_on_a_self_managed_gitlab_gets_a_gitlab_job(team: ProcessOr
         (f"{JOB} --account dan=2", "lists dan, but the policy has no such person"),
         ("--publisher pypi:widget", "such as 'pypi:widget https://pypi.acme.example/simple'"),
         ("--publisher 'npm:widget https://team:secret@npm.acme.example'", "without credentials"),
+        ("--publisher oci:registry.acme.example/widget", "or 'oci:registry.acme.example/widget registry"),
+        ("--publisher 'oci:acme.example/w https://team:secret@acme.example/w'", "or 'oci:registry"),
+        ("--publisher 'oci:acme.example/w:1.0 acme.example/staging'", "or 'oci:registry"),
+        ("--publisher 'oci:acme.example/w acme.example/w'", "two different repositories"),
         (f"{PUBLISHER} --product gadget", "allow one product"),
         (f"{PUBLISHER} --signer publisher=release", "under both [people] and [machines]"),
         ("--holder eng-1 --holder eng-1", "needs 2 to 10 holders"),
@@ -288,3 +293,40 @@ def test_the_gitlab_workflow_matches_the_tag_prefix_literally(team: ProcessOrg) 
     text = team.run(OPERATOR, f"{INIT} {options}").json["workflows"][".gitlab-ci.yml"]
     assert yaml.safe_load(text)[".release"]["rules"] == [{"if": r"$CI_COMMIT_TAG =~ /^widget\.js\/v./"}]
     assert text.count("${CI_COMMIT_TAG#widget.js/v}") == 2
+
+
+def test_an_image_gets_a_target_and_the_approvers_setting_for_both_registries(team: ProcessOrg) -> None:
+    shown = team.run(OPERATOR, f"{INIT} {IMAGE_PUBLISHER}").text
+    assert 'registries = ["oci://ci.acme.example:5000", "oci://registry.acme.example"]' in shown
+
+    target = read_toml(team, "policy.toml")["targets"]["widget-image"]
+    assert target["staging"] == "ci.acme.example:5000/widget"
+    assert target["location"] == "oci:registry.acme.example/widget"
+
+
+def test_join_suggests_commands_for_an_image(team: ProcessOrg) -> None:
+    place = f"--address {team.address} --listen {team.address}"
+    created = team.run(OPERATOR, f"{INIT} {IMAGE_PUBLISHER} {place} --json").json
+    team.serve()
+
+    shown = team.join_initial_signers(created["invitations"])["alice"].text
+    assert "quorumseal request widget@1.0 --image IMAGE" in shown
+    assert "quorumseal verify --image registry.acme.example/widget:1.0 " in shown
+
+
+@pytest.mark.parametrize(
+    "job", ["github.com/a/w=7", "git.example/a/w=7 --provider ghes", "codeberg.org/a/w=7", "gitlab.com/a/w=7"]
+)
+def test_the_workflow_for_an_image_pushes_to_a_unique_staging_tag_and_requests_it(
+    team: ProcessOrg, job: str
+) -> None:
+    created = team.run(OPERATOR, f"{INIT} {IMAGE_PUBLISHER} --job {job} --account alice=8 --json").json
+    ((path, text),) = created["workflows"].items()
+    workflow = yaml.safe_load(text)
+    jobs = workflow.get("jobs", workflow)
+
+    assert "IMAGE: ci.acme.example:5000/widget:build-$" in text
+    assert '--image "$IMAGE"' in str(jobs["request"])
+    assert "registry.acme.example" not in text
+    if path.startswith(".github/") and shutil.which("actionlint"):
+        subprocess.run(["actionlint", "-shellcheck=", "-pyflakes=", "-"], input=text, text=True, check=True)

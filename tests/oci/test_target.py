@@ -640,3 +640,70 @@ def test_a_record_that_was_lost_and_written_again_proves_no_withdrawal(publisher
 
     assert publisher.run("1.0", "--withdraw") == 1
     assert "could not be checked" in publisher.error
+
+
+def test_the_digest_of_one_platform_verifies_until_the_release_is_revoked(publisher: Publisher) -> None:
+    request = publisher.signed_release()
+    assert publisher.run() == 0
+    references = ["1.0", *(f"1.0@{digest_text(artifact)}" for artifact in request.artifacts)]
+    assert {publisher.verify(reference) for reference in references} == {"1.0"}
+
+    publisher.site.commit("1.0", request.artifacts, Action.REVOKE)
+    assert publisher.run("1.0", "--withdraw") == 0
+    assert {publisher.verify(reference) for reference in references} == {"bundle.missing"}
+    codes = {publisher.verify(reference, "--status", "status.json") for reference in references}
+    assert codes == {"release.revoked"}
+
+
+def deliver_two_versions(publisher: Publisher, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Deliver 1.0 and 1.1, and make the first the fallback."""
+    for version in "1.0", "1.1":
+        publisher.signed_release(version)
+        assert publisher.run(version, latest="1") == 0
+    monkeypatch.setenv("QUORUMSEAL_FALLBACK_IMAGE", small_image("1.0").digest)
+
+
+@pytest.mark.parametrize(
+    ("latest", "options", "expected"),
+    [("1.1", (), "1.0"), ("1.1", ("--no-latest",), "1.1"), ("other", (), "other")],
+)
+def test_a_withdrawal_moves_latest_only_from_the_revoked_image_and_ignores_version_tags(
+    publisher: Publisher,
+    monkeypatch: pytest.MonkeyPatch,
+    latest: str,
+    options: tuple[str, ...],
+    expected: str,
+) -> None:
+    deliver_two_versions(publisher, monkeypatch)
+    publisher.site.push("1.0", "backdoor")
+    publisher.site.push("latest", latest)
+
+    assert publisher.run("1.1", "--withdraw", *options) == 0
+    assert publisher.manifests["latest"] == small_image(expected).digest
+
+
+def test_if_latest_cannot_be_moved_the_signatures_are_removed_and_a_retry_moves_it(
+    harbor: Publisher, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    deliver_two_versions(harbor, monkeypatch)
+    harbor.registry.lies["PUT /v2/widget/manifests/latest"] = Reply(403)
+    assert harbor.run("1.1", "--withdraw") == 1
+    assert "The signatures are withdrawn, but" in harbor.error
+    assert harbor.verify("latest") == "image.blocked"
+
+    harbor.registry.lies = {}
+    assert harbor.run("1.1", "--withdraw") == 0
+    assert harbor.verify("latest") == "1.0"
+
+
+def test_a_failed_repeat_leaves_the_earlier_proofs(publisher: Publisher) -> None:
+    request = publisher.signed_release()
+    assert publisher.run() == 0
+
+    publisher.site.change_policy(release_keys=listing("release/p256"))
+    publisher.sign(request, "release/p256")
+    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
+    publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(503)
+    assert publisher.run() == 1
+    assert publisher.attached(request) == (1, 1, 0, 1)
+    assert publisher.verify("1.0") == "1.0"

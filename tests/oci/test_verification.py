@@ -145,3 +145,24 @@ def test_a_classical_proof_of_an_image_is_refused_if_required(site: ImageHarness
     trust = site.directory / "trust.json"
     trust.write_text(json.dumps({**json.loads(trust.read_text()), "post_quantum_required": True}))
     assert verify("widget:1.0") == "release.not_post_quantum"
+
+
+def test_an_image_without_a_usable_bundle_is_reported_as_revoked_only_if_a_revocation_lists_it(
+    site: ImageHarness, verify: Verify
+) -> None:
+    for version, action in ("1.0", Action.REVOKE), ("1.1", Action.HOLD):
+        artifacts = site.push(version)
+        site.commit(version, artifacts)
+        site.commit(version, artifacts, action)
+    site.push("other")
+    revoked = digest_text(site.releases["1.0"].artifacts[0])
+    push_attachment(site.registry.repository(), revoked, BUNDLE_TYPE, b"rubbish")
+
+    expected = {
+        "widget:1.0": "release.revoked",
+        f"deleted@{revoked}": "release.revoked",
+        f"deleted@{revoked} --product gadget": "image.unknown",
+        "widget:1.1": "bundle.missing",
+        "widget:other": "bundle.missing",
+    }
+    assert {line: verify(f"{line} --status status.json") for line in expected} == expected

@@ -21,6 +21,9 @@ from tests.rules.submission_helpers import declares
 SECOND: Final = timedelta(seconds=1)
 INDEX: Final = Target(name="index", product="widget", files=(ARTIFACT,), publisher="pub")
 SITE: Final = Target(name="site", product="widget", files=("*",), publisher="deployer")
+IMAGE_TARGET: Final = replace(
+    INDEX, files=(), staging="ci.acme.example/widget", location="oci:acme.example/widget", break_glass=True
+)
 SIGNED_FILE: Final = subject("widget.exe", b"signed")
 SIGNERS: Final = (
     *POLICY.signers,
@@ -32,6 +35,11 @@ def notes_with(*targets: Target, **settings: Any) -> dict[str, Any]:
     """Return the notes of a policy that has these targets."""
     agents = (*SETTINGS.agents, AgentKey(name="pub", key=key("pub/witness")))
     return replace(SETTINGS, agents=agents, targets=targets or None, **settings).to_json()
+
+
+def image_of(version: str) -> tuple[Subject]:
+    """Return the artifacts of a release that has only an image for ``IMAGE_TARGET``."""
+    return (replace(subject("widget", version.encode()), uri=f"oci://{IMAGE_TARGET.staging}:{version}"),)
 
 
 def with_targets(**changes: Any) -> dict[str, Any]:

@@ -15,7 +15,15 @@ from quorumseal.terminal.duty_text import next_commands, situation_text
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record
 from quorumseal.terminal.summary_line import Viewer, verdict_line
 from tests.harness.findings import org_with_findings
-from tests.rules.delivery_helpers import SECOND, report, with_targets
+from tests.rules.delivery_helpers import (
+    IMAGE_TARGET,
+    SECOND,
+    image_of,
+    notes_with,
+    publish,
+    report,
+    with_targets,
+)
 from tests.rules.submission_helpers import declares
 from tests.terminal.harness import CAROL, render
 
@@ -129,3 +137,23 @@ def test_a_revoked_release_is_red_in_a_list_only_until_it_is_withdrawn() -> None
     row = render(lambda screen: draw_list(screen, [org.record()], CAROL))
     assert row == "· widget@1.0  revoked; reported withdrawn\n"
     assert verdict_line(org.record(), CAROL) == (Severity.CRITICAL, "widget 1.0 is revoked.")
+
+
+def test_a_pending_repeat_does_not_say_that_files_may_be_public() -> None:
+    org = org_with_findings(**with_targets() | {"notes": notes_with(IMAGE_TARGET)})
+    request = org.release(artifacts=image_of("1.0"))
+    report(org, request, "started delivered")
+    publish(org, request)
+
+    _, text = describe_delivery(org.record().deliveries[0])
+    assert (
+        text == "pub has not reported a new attempt yet; the proofs from its earlier delivery may be outdated"
+    )
+
+
+def test_the_advice_after_the_rejection_of_an_image_has_the_image_option() -> None:
+    org = org_with_findings(**with_targets() | {"notes": notes_with(IMAGE_TARGET)})
+    org.reject(org.submit_request(artifacts=image_of("1.0")), "carol")
+
+    _, command = next_commands(org.record(), CAROL)[0]
+    assert command == "quorumseal request widget@1.0 --image IMAGE"

@@ -110,3 +110,27 @@ def test_the_warning_about_a_full_page_counts_only_if_a_page_is_written(
     assert main([*command, "--html", str(page)]) == 3
     assert "Found 1 warning." in page.read_text()
     assert json.loads(capsys.readouterr().out)["findings"][0]["code"] == "page-full"
+
+
+@pytest.mark.parametrize("options", [[], ["--diff"]])
+def test_archives_with_the_same_files_get_a_warning_only_if_their_bytes_differ(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], options: list[str]
+) -> None:
+    own = pack(tmp_path / "own.tgz", {"a": "1", "b": "2"})
+    reordered = pack(tmp_path / "reordered.tgz", {"b": "2", "a": "1"})
+    changed = pack(tmp_path / "changed.tgz", {"a": "1", "b": "3"})
+    assert main(["compare", own, own, *options]) == 0
+    assert main(["compare", own, changed, *options]) == 0
+    assert "diffoscope" not in capsys.readouterr().out
+
+    assert main(["compare", own, reordered, *options]) == 3
+    assert "diffoscope" in capsys.readouterr().out
+
+
+def test_archives_that_cannot_be_read_are_not_said_to_have_the_same_files(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for name in "a", "b":
+        (tmp_path / f"{name}.tgz").write_bytes(tgz(entry("file", name * 5000))[:30])
+    assert main(["compare", str(tmp_path / "a.tgz"), str(tmp_path / "b.tgz")]) == 3
+    assert "same files" not in capsys.readouterr().out

@@ -19,6 +19,8 @@ from tests.harness.enforcement_policies import podman_policy
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.ports import free_address
 from tests.harness.process_org import ProcessOrg
+from tests.harness.skopeo import has_usable_skopeo
+from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.release_key.harness import set_up_release_key
 from tests.release_key.platform_signing.formats import windows_program
@@ -38,13 +40,12 @@ def require(*programs: str) -> None:
         pytest.skip(f"a release through the publisher, for lack of {', '.join(missing)}")
 
 
-def set_up_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str]) -> None:
-    """Give the organization a release key, and a publisher with the two tables that a guide shows."""
+def start_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str]) -> None:
+    """Give the organization a publisher with the two tables that a guide shows."""
     text = read_page(guide)
     for example, actual in replacements.items():
         text = text.replace(example, actual)
     target, commands = re.findall(r"(?s)```toml\n(.*?)```", text)[:2]
-    set_up_release_key(team)
     team.add_publisher(target)
     with (team.computer("publisher") / ".quorumseal/agent.toml").open("a") as settings:
         settings.write(f"\n{commands}")
@@ -52,11 +53,10 @@ def set_up_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str])
         team.spawn("publisher", "agent run", stdout=log, stderr=log)
 
 
-def wait_for(team: ProcessOrg, outcome: str) -> None:
-    """Wait until the publisher reports the next result, which must start with ``outcome``."""
+def wait_for(team: ProcessOrg, outcome: str, *, number: int = 0) -> None:
+    """Wait until the publisher reports the result with this index, which must start with ``outcome``."""
     home = team.computer("publisher")
     results = "Delivered|is withdrawn|Could not|Did not|may still be"
-    number = outcome == "is withdrawn"
     found = eventually(lambda: re.findall(results, (home / "agent.log").read_text())[number:])
     logs = [path.read_text() for path in (home / "agent.log", *home.glob(".quorumseal/publish/*/output.log"))]
     assert found[0] == outcome, "\n".join(logs)
@@ -66,7 +66,7 @@ def wait_for(team: ProcessOrg, outcome: str) -> None:
 def revoke(team: ProcessOrg) -> None:
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
     team.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
-    wait_for(team, "is withdrawn")
+    wait_for(team, "is withdrawn", number=1)
 
 
 @pytest.fixture(params=["crane", pytest.param("docker-registry", marks=pytest.mark.deep("extended"))])
@@ -105,7 +105,8 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     for machine in ("alice", "bob", "carol", "runner", "publisher", "consumer"):
         (team.computer(machine) / ".docker").mkdir()
         (team.computer(machine) / ".docker/config.json").write_text(json.dumps(login))
-    set_up_publisher(team, IMAGE_GUIDE, {"registry.acme.example": host})
+    set_up_release_key(team)
+    start_publisher(team, IMAGE_GUIDE, {"registry.acme.example": host})
     address = add_job(team, issuer)
     team.allow_registry(host, "alice", "bob", "carol")
     staged = f"{host}/staging/widget:build-417"
@@ -139,7 +140,7 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
         f"quorumseal verify --image {image} --trust trust.json --version 1.0",
         f"cosign verify --key acme.pem --insecure-ignore-tlog {image}",
     ]
-    if shutil.which("skopeo"):  # skopeo applies podman's policy, which also compares the signed name and tag.
+    if has_usable_skopeo():  # skopeo applies podman's policy, which also compares the signed name and tag.
         policy = podman_policy(f"{host}/widget", team.computer("consumer") / "acme.pem")
         (team.computer("consumer") / "policy.json").write_text(policy)
         (team.computer("consumer") / "registries.d").mkdir()
@@ -155,6 +156,46 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     revoke(team)
     assert [verifier for verifier in verifiers if shell(team, "consumer", verifier).exit == 0] == []
     assert shell(team, "consumer", verifiers[0]).code == "bundle.missing"
+    team.publish("--status")
+    assert shell(team, "consumer", f"{verifiers[0]} --status status.json").code == "release.revoked"
+    assert '"latest" may still name the revoked image' in team.run("alice", "show widget@1.0").text
+
+
+@pytest.mark.deep("extended")
+@pytest.mark.parametrize("host", ["crane"], indirect=True)
+def test_an_emergency_image_gets_a_threshold_keys_signature_after_its_ratification(
+    team: ProcessOrg, host: str
+) -> None:
+    require("cosign")
+    acme = ThresholdOrg(team.create_organization())
+    policy = re.sub(r"(?m)^(# )?veto_window = .*\n", "", team.run("alice", "policy show --toml").out)
+    policy = policy.replace("[settings]\n", '[settings]\nveto_window = "0s"\n')
+    (team.computer("alice") / "policy.toml").write_text(policy)
+    acme.change_policy("policy edit policy.toml")
+    start_publisher(team, IMAGE_GUIDE, {"registry.acme.example": host})
+    public_key = acme.set_up() / "acme.pem"
+    team.allow_registry(host, "alice", "bob", "carol")
+
+    staged = f"{host}/staging/widget:build-417"
+    (team.computer("alice") / "layer.tar").write_bytes(tar(entry("data.txt", "fix")))
+    check(team, "alice", f"crane append --oci-empty-base -f layer.tar -t {staged}")
+    check(team, "alice", f"crane mutate --user 1000 --set-platform linux/amd64 {staged}")
+    for name in "alice", "bob":
+        team.run(name, f"break-glass widget@1.0 --image {staged} --reason 'Logins fail.' --yes")
+    wait_for(team, "Delivered")
+
+    team.publish("--status")
+    verifiers = [
+        f"quorumseal verify --image {host}/widget:1.0 --trust trust.json",
+        f"cosign verify --key {public_key} --insecure-ignore-tlog {host}/widget:1.0",
+    ]
+    assert [verifier for verifier in verifiers if shell(team, "consumer", verifier).exit == 0] == []
+
+    for name in "alice", "bob", "carol":
+        team.run(name, "approve widget@1.0 --yes")
+    wait_for(team, "Delivered", number=1)
+    for verifier in verifiers:
+        check(team, "consumer", verifier)
 
 
 @pytest.mark.deep("extended")
@@ -170,7 +211,8 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
     sign = f"{PROGRAMS}/quorumseal release-key sign {keeper}/quorumseal-release-key --script {keeper}/sign"
     sign += " --since 2020-01-01T00:00:00Z"
     places = {"/var/lib/quorumseal-signed": f"{publisher}/signed", "/srv/downloads": str(downloads)}
-    set_up_publisher(team, "how-to/platform-signing.md", places | {"ssh -T release@keys.acme.example": sign})
+    set_up_release_key(team)
+    start_publisher(team, "how-to/platform-signing.md", places | {"ssh -T release@keys.acme.example": sign})
 
     (team.computer("alice") / "widget.exe").write_bytes(windows_program())
     team.run("alice", "request widget@1.0 widget.exe --yes")

@@ -16,6 +16,7 @@ from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.record.severity import Severity
+from quorumseal.statements.image_file_split import digest_text
 from quorumseal.statements.notes import Receipt
 from signer_agent.home.home import TargetCommands
 from signer_agent.publisher import delivery_attempt, publisher, write_access
@@ -25,7 +26,17 @@ from tests.harness.agents import branch_of, code_of, open_agent_factory
 from tests.harness.documents import HOUR, subject
 from tests.harness.key_shares import with_threshold_keys
 from tests.release_key.harness import listing
-from tests.rules.delivery_helpers import INDEX, SIGNERS, SITE, notes_with, publish, release_again, status
+from tests.rules.delivery_helpers import (
+    IMAGE_TARGET,
+    INDEX,
+    SIGNERS,
+    SITE,
+    image_of,
+    notes_with,
+    publish,
+    release_again,
+    status,
+)
 from tests.signer_agent.publisher.in_memory_publisher import TARGET, WITHDRAW, PublisherHarness, join_worker
 
 pytestmark = pytest.mark.slow
@@ -441,11 +452,10 @@ def test_only_the_first_attempt_begins_the_record_of_attachments(site: Publisher
 
 
 def test_an_image_waits_for_the_key_share_holders_without_using_up_attempts(site: PublisherHarness) -> None:
-    staging = "ci.acme.example/widget"
-    target = replace(INDEX, files=(), staging=staging, location="oci:acme.example/widget")
-    site.org.change(**with_threshold_keys(replace(site.org.settings, targets=(target,)), widget="bob dan"))
+    settings = replace(site.org.settings, targets=(IMAGE_TARGET,))
+    site.org.change(**with_threshold_keys(settings, widget="bob dan"))
     site.configure('echo deliver >>"$0"')
-    request = site.org.release(artifacts=(replace(subject("widget"), uri=f"oci://{staging}:1"),))
+    request = site.org.release(artifacts=image_of("1.0"))
     signed = site.link.release_key_status
     stopped = AwaitedHolder(name="dan", reason=HolderReason.NOT_RUNNING)
     site.link.release_key_status = replace(signed, waiting={"widget@1.0": [stopped]})
@@ -456,3 +466,32 @@ def test_an_image_waits_for_the_key_share_holders_without_using_up_attempts(site
     site.link.release_key_status = signed
     assert site.work() == ["deliver"]
     assert site.outcomes(request) == "started delivered"
+
+
+def test_a_running_publisher_repeats_an_image_once_for_each_go_ahead(site: PublisherHarness) -> None:
+    site.org.change(notes=notes_with(IMAGE_TARGET))
+    site.configure('echo deliver >>"$0"')
+    request = site.org.release(artifacts=image_of("1.0"))
+    assert site.work() == ["deliver"]
+
+    publish(site.org, request)
+    assert site.work() == ["deliver"]
+    assert site.work() == []
+
+    site.configure("exit 65")
+    publish(site.org, request)
+    site.work()
+    assert status(site.org, request) == "needs-publish final-failure"
+    assert "Could not deliver widget 1.0" in site.text
+    assert "may be public" not in site.text
+
+
+def test_a_withdrawal_gets_the_digest_of_the_fallback_from_the_log(site: PublisherHarness) -> None:
+    site.org.change(notes=notes_with(IMAGE_TARGET))
+    site.configure("true", 'echo "$QUORUMSEAL_FALLBACK $QUORUMSEAL_FALLBACK_IMAGE" >>"$0"')
+    for version in "1.0", "1.1":
+        site.org.release(version, artifacts=image_of(version))
+    site.work()
+
+    site.org.release("1.1", "revoke", artifacts=image_of("1.1"))
+    assert site.work() == [f"1.0 {digest_text(image_of('1.0')[0])}"]

@@ -16,6 +16,7 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, MINUTE, sign, subject
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.publishers import PYPI, with_targets
+from tests.rules.delivery_helpers import IMAGE_TARGET, image_of, report, status
 from tests.signer_agent.inspection.archives import npm
 
 PRODUCTION = replace(PYPI, name="production", location=None, manual=True, break_glass=True)
@@ -246,3 +247,23 @@ def test_a_refused_decoy_does_not_suggest_that_nothing_is_published(people: CliO
 
     reviewed = people.run("alice", "review widget@1.0").text
     assert f"widget 1.0 goes to npm (npm:widget), {NPM_CAVEAT}." in reviewed
+
+
+@pytest.mark.policy(**with_targets(IMAGE_TARGET))
+def test_publish_repeats_a_delivered_image_unless_it_is_on_hold(people: CliOrg) -> None:
+    org = people.org
+    first, held = (org.release(version, artifacts=image_of(version)) for version in ("1.0", "1.1"))
+    for request in first, held:
+        report(org, request, "started delivered")
+    org.release("1.1", "hold", artifacts=held.artifacts)
+
+    people.run("bob", "publish widget@1.0 --yes")
+    assert status(org, first) == "pending due"
+    assert "because the release is on hold" in people.refused("bob", "publish widget@1.1 --yes").text
+    assert status(org, held) == "delivered"
+
+
+@pytest.mark.policy(**with_targets(IMAGE_TARGET))
+def test_someone_who_cannot_repeat_the_request_for_an_image_is_told_to_bring_one(people: CliOrg) -> None:
+    people.org.reject(people.org.submit_request(artifacts=image_of("1.0")), "carol")
+    assert people.refused("rita", "request widget@1.0").err.endswith("request widget@1.0 --image IMAGE\n")
