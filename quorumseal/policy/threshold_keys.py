@@ -144,9 +144,12 @@ def find_keys_to_accept(current: Policy, policy: Policy) -> Iterator[tuple[str, 
 
 def find_release_key_warnings(current: Policy, policy: Policy) -> Iterator[PolicyNotice]:
     """Warn about a proposed policy that withdraws signatures, or under which a threshold key cannot sign."""
+    image_products = {target.product for target in targets_in(policy) if target.is_image and target.publisher}
     for listed in current.release_keys:
         if listed not in policy.release_keys:
             yield notice("signatures_withdrawn", products=listed.products)
+            for product in sorted(listed.products & image_products):
+                yield notice("images_keep_signatures", product=product)
 
     for product, key in threshold_keys_of(policy).items():
         if names := _holders_without_agent(key, policy) - _holders_without_agent(key, current):

@@ -13,8 +13,9 @@ from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.duty_text import next_commands, situation_text
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record
-from quorumseal.terminal.summary_line import Viewer, verdict_line
+from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from tests.harness.findings import org_with_findings
+from tests.release_key.harness import listing
 from tests.rules.delivery_helpers import (
     IMAGE_TARGET,
     SECOND,
@@ -157,3 +158,12 @@ def test_the_advice_after_the_rejection_of_an_image_has_the_image_option() -> No
 
     _, command = next_commands(org.record(), CAROL)[0]
     assert command == "quorumseal request widget@1.0 --image IMAGE"
+
+
+def test_the_advice_after_a_stop_of_an_image_is_about_clusters_and_not_about_a_download_site() -> None:
+    org = org_with_findings(**with_targets() | {"notes": notes_with(IMAGE_TARGET)})
+    org.release(artifacts=image_of("1.0"))
+
+    advice = str(stale_signatures_text(org.record(), replace(org.state.policy, release_keys=listing())))
+    assert advice.startswith("Clusters and cosign accept the image")
+    assert "download site" not in advice

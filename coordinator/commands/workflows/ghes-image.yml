@@ -1,5 +1,5 @@
 # Requests a release when someone pushes a tag such as __PREFIX__1.0.
-# Create the four secrets. They must give no access to the image's destination.
+# Create the STAGING_ secrets below. They must give no access to the destination.
 # Set runs-on to runners that have Docker and pipx, and that start each job on
 # a clean system.
 name: release
