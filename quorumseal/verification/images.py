@@ -7,6 +7,7 @@ case covers that matching.
 """
 
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final, TypeAlias
 
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
@@ -32,6 +33,8 @@ BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
 MAX_VERIFICATION_SECONDS: Final = 20.0
 """The time budget for all registry requests about one image."""
 _IN_REGISTRY: Final = "the bundle in the registry"
+_SELF_EXPLANATORY: Final = ("release.revoked", "artifact.renamed", "image.unreachable")
+"""The errors after which a bundle has been read for this very image, or may exist and lift a revocation."""
 
 _ApprovedImage: TypeAlias = tuple[RequestedImage, ImageReference]
 
@@ -44,10 +47,15 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
     digest = reference.digest
     try:
         digest = repository.fetch_manifest(reference.tag_or_digest).digest
+        if options.allow_break_glass:
+            # A ratified image still has its emergency's bundle, which must not hide the permanent one.
+            with suppress(UserFacingError):
+                regular_only = replace(options, allow_break_glass=False)
+                return _verify_with_any_bundle(repository, address, digest, context, regular_only)
         return _verify_with_any_bundle(repository, address, digest, context, options)
     except UserFacingError as error:
         # A withdrawal removes the bundle, so only the status file can still say why the image is refused.
-        if exit_code_of(error.code) is not ExitCode.REVOKED:
+        if error.code not in _SELF_EXPLANATORY:
             _check_not_revoked(digest, context, options.product)
         raise
 

@@ -166,3 +166,46 @@ def test_an_image_without_a_usable_bundle_is_reported_as_revoked_only_if_a_revoc
         "widget:other": "bundle.missing",
     }
     assert {line: verify(f"{line} --status status.json") for line in expected} == expected
+
+
+def test_the_bundle_of_a_held_release_does_not_disguise_a_revocation(
+    site: ImageHarness, verify: Verify
+) -> None:
+    for version, action in ("1.0", Action.REVOKE), ("1.1", Action.HOLD):
+        artifacts = site.push(version)
+        site.commit(version, artifacts)
+        site.commit(version, artifacts, action)
+
+    revoked = digest_text(site.releases["1.0"].artifacts[0])
+    push_attachment(site.registry.repository(), revoked, BUNDLE_TYPE, site.org.bundle(site.releases["1.1"]))
+    assert verify("widget:1.0 --status status.json") == "release.revoked"
+
+
+def test_a_lifted_revocation_is_not_reported_for_another_name_or_an_outage(
+    site: ImageHarness, verify: Verify
+) -> None:
+    artifacts = site.push("1.0")
+    site.commit("1.0", artifacts)
+    revocation = site.commit("1.0", artifacts, Action.REVOKE)
+    lifts = frozenset({site.org.ceremony_state_of(revocation).chain[-1].entry.digest})
+    site.commit("1.0", artifacts, lifts=lifts)
+    site.attach_bundles()
+    site.push("2.0", "1.0")
+    assert verify("widget:1.0 --status status.json") == "1.0"
+    assert verify("widget:2.0 --status status.json") == "artifact.renamed"
+
+    digest = digest_text(artifacts[0])
+    site.registry.lies[f"GET /v2/widget/manifests/{digest}"] = Reply(503)
+    assert verify(f"widget@{digest} --status status.json") == "image.unreachable"
+
+
+def test_the_bundle_of_a_ratification_is_preferred_to_that_of_its_emergency(
+    site: ImageHarness, capsys: pytest.CaptureFixture[str]
+) -> None:
+    artifacts = site.push("1.0")
+    line = f"verify --trust trust.json --allow-break-glass --image {site.registry.host}/widget:1.0"
+    for action in Action.BREAK_GLASS, Action.RELEASE:
+        site.commit("1.0", artifacts, action)
+        site.attach_bundles()
+        assert main(line.split()) == 0
+        assert ("emergency" in capsys.readouterr().out) == (action is Action.BREAK_GLASS)
