@@ -79,7 +79,7 @@ def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
 def _describe_remains(delivery: DeliveryRecord) -> str:
     """Return a clause about what the target may have, if the state alone would mislead."""
     if delivery.may_keep_latest:
-        return 'the tag "latest" may still name the revoked image, because no other release is valid there'
+        return 'the tag "latest" may still name the revoked image, unless something has moved it since'
     if delivery.state not in _INCOMPLETE:
         return ""
     if delivery.was_delivered:

@@ -118,7 +118,7 @@ def deliver(connect: Connect, address: str, *, is_latest: bool) -> None:
 
 
 def withdraw(connect: Connect, address: str, *, moves_latest: bool) -> None:
-    """Move ``latest`` away from the release, and remove its attachments. The image and its version tag stay.
+    """Remove the release's attachments, and move ``latest`` away from it. The image and its version tag stay.
 
     The digests come from the publisher's own copy of the log, so the coordinator cannot hold up a withdrawal.
     Every step is attempted before the first error is raised, so that as little as possible stays signed.
@@ -130,13 +130,6 @@ def withdraw(connect: Connect, address: str, *, moves_latest: bool) -> None:
     record = _record(address, product, version)
 
     digests = _variable("QUORUMSEAL_IMAGES").split()
-    tag_failure = None
-    if moves_latest:
-        try:
-            _move_latest(repository, revoked=digests)
-        except UserFacingError as failure:
-            tag_failure = failure
-
     failures = []
     for digest in digests:
         try:
@@ -144,14 +137,20 @@ def withdraw(connect: Connect, address: str, *, moves_latest: bool) -> None:
         except UserFacingError as failure:
             failures.append(failure)
 
+    if not failures:
+        sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
+
+    # This comes last, so that a registry that hangs on the tag cannot keep the image signed.
+    if moves_latest:
+        try:
+            _move_latest(repository, revoked=digests)
+        except UserFacingError as failure:
+            failure.lead = f"The tag {repository}:latest was not moved"
+            failure.next_step = "Move or delete that tag, or add --no-latest to both commands in agent.toml."
+            failures.append(failure)
+
     if failures:
         raise failures[0]
-    sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
-
-    if tag_failure:
-        tag_failure.lead = f"The signatures are withdrawn, but {repository}:latest was not moved"
-        tag_failure.next_step = "Move or delete that tag, or add --no-latest to both commands in agent.toml."
-        raise tag_failure
 
 
 def _move_latest(repository: Repository, *, revoked: list[str]) -> None:

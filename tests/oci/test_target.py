@@ -688,7 +688,7 @@ def test_if_latest_cannot_be_moved_the_signatures_are_removed_and_a_retry_moves_
     deliver_two_versions(harbor, monkeypatch)
     harbor.registry.lies["PUT /v2/widget/manifests/latest"] = Reply(403)
     assert harbor.run("1.1", "--withdraw") == 1
-    assert "The signatures are withdrawn, but" in harbor.error
+    assert "widget:latest was not moved" in harbor.error
     assert harbor.verify("latest") == "image.blocked"
 
     harbor.registry.lies = {}

@@ -146,7 +146,7 @@ def test_a_withdrawn_image_is_no_fallback_until_it_has_been_delivered_again(org:
     assert find_fallback(IMAGE_TARGET, org.state, org.store, at=org.now) is None
 
 
-def test_latest_may_stay_on_a_withdrawn_image_until_another_one_is_delivered(org: InMemoryOrg) -> None:
+def test_latest_may_stay_on_a_withdrawn_image_if_no_other_one_was_delivered_by_then(org: InMemoryOrg) -> None:
     request = deliver(org)
     assert not keeps_latest(org, request)
 
@@ -154,8 +154,36 @@ def test_latest_may_stay_on_a_withdrawn_image_until_another_one_is_delivered(org
     report(org, request, "withdrawn")
     assert keeps_latest(org, request)
 
-    deliver(org, "1.1")
-    assert not keeps_latest(org, request)
+    deliver(org, "0.9")
+    assert keeps_latest(org, request)
+
+
+@pytest.mark.parametrize(("outcome", "expected"), [("withdrawn", False), ("not-withdrawn", True)])
+def test_with_a_fallback_latest_may_stay_only_if_the_withdrawal_fails(
+    org: InMemoryOrg, outcome: str, expected: bool
+) -> None:
+    deliver(org, "1.0")
+    request = deliver(org, "1.1")
+    stop(org, "revoke", "1.1")
+    report(org, request, outcome)
+    assert keeps_latest(org, request) is expected
+
+
+def test_a_ratified_emergency_is_no_fallback_until_it_has_its_permanent_proofs(org: InMemoryOrg) -> None:
+    emergency = deliver(org, action="break-glass")
+    ratification = org.release(artifacts=emergency.artifacts)
+    assert find_fallback(IMAGE_TARGET, org.state, org.store, at=org.now) is None
+
+    report(org, ratification, "started delivered")
+    assert find_fallback(IMAGE_TARGET, org.state, org.store, at=org.now) is not None
+
+
+def test_a_go_ahead_during_an_attempt_causes_another_attempt(org: InMemoryOrg) -> None:
+    request = org.release(artifacts=image_of("1.0"))
+    report(org, request, "started")
+    publish(org, request)
+    report(org, request, "delivered")
+    assert status(org, request) == "pending due"
 
 
 def test_latest_may_stay_on_a_withdrawn_image_after_the_hold_on_the_other_one_ends(org: InMemoryOrg) -> None:

@@ -495,3 +495,13 @@ def test_a_withdrawal_gets_the_digest_of_the_fallback_from_the_log(site: Publish
 
     site.org.release("1.1", "revoke", artifacts=image_of("1.1"))
     assert site.work() == [f"1.0 {digest_text(image_of('1.0')[0])}"]
+
+
+def test_the_repeat_of_an_emergency_does_not_take_latest(site: PublisherHarness) -> None:
+    site.org.change(notes=notes_with(IMAGE_TARGET))
+    site.configure('echo "deliver${QUORUMSEAL_LATEST+ as latest}" >>"$0"')
+    emergency = site.org.release(action="break-glass", artifacts=image_of("1.0"))
+    assert site.work() == ["deliver as latest"]
+
+    publish(site.org, emergency)
+    assert site.work() == ["deliver"]
