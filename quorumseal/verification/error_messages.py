@@ -99,6 +99,9 @@ EXPLANATIONS: Final = (
     ("release.unlisted", "{organization}'s status file does not confirm the release in {document}",
      ("Try the latest status.json. If the error persists, ask {organization} whether it has retired this "
       "release. If it has not, the bundle may be forged.")),
+    ("release.revoked",
+     "{organization} revoked {release} with the digest {digest}, and no usable bundle lifts that revocation",
+     _REPLACE),
     ("release.revoked", "it matches the version or contents of {release}, which {organization} has revoked",
      _REPLACE),
     ("release.revoked_key", "its proof depends on a signer's or witness's key that {organization} revoked",

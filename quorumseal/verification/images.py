@@ -33,8 +33,6 @@ BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
 MAX_VERIFICATION_SECONDS: Final = 20.0
 """The time budget for all registry requests about one image."""
 _IN_REGISTRY: Final = "the bundle in the registry"
-_SELF_EXPLANATORY: Final = ("release.revoked", "artifact.renamed", "image.unreachable")
-"""The errors after which a bundle has been read for this very image, or may exist and lift a revocation."""
 
 _ApprovedImage: TypeAlias = tuple[RequestedImage, ImageReference]
 
@@ -54,8 +52,9 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
                 return _verify_with_any_bundle(repository, address, digest, context, regular_only)
         return _verify_with_any_bundle(repository, address, digest, context, options)
     except UserFacingError as error:
-        # A withdrawal removes the bundle, so only the status file can still say why the image is refused.
-        if error.code not in _SELF_EXPLANATORY:
+        # A withdrawal removes the bundle, and anyone who can push can cause any other error, so only the
+        # status file can say why the image is refused.
+        if error.code != "release.revoked":
             _check_not_revoked(digest, context, options.product)
         raise
 
@@ -65,7 +64,8 @@ def _check_not_revoked(digest: str, context: TrustContext, product: str | None) 
     for revocation in context.list_revocations():
         digests = {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
         if digest in digests and product in (None, revocation.product):
-            error = QuorumsealError("release.revoked", release=f"{revocation.product} {revocation.version}")
+            release = f"{revocation.product} {revocation.version}"
+            error = QuorumsealError("release.revoked", release=release, digest=digest)
             raise explain(error, organization=context.trust.organization) from None
 
 

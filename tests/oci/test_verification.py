@@ -181,7 +181,7 @@ def test_the_bundle_of_a_held_release_does_not_disguise_a_revocation(
     assert verify("widget:1.0 --status status.json") == "release.revoked"
 
 
-def test_a_lifted_revocation_is_not_reported_for_another_name_or_an_outage(
+def test_a_revoked_image_is_accepted_only_with_a_bundle_that_lifts_the_revocation(
     site: ImageHarness, verify: Verify
 ) -> None:
     artifacts = site.push("1.0")
@@ -190,13 +190,21 @@ def test_a_lifted_revocation_is_not_reported_for_another_name_or_an_outage(
     lifts = frozenset({site.org.ceremony_state_of(revocation).chain[-1].entry.digest})
     site.commit("1.0", artifacts, lifts=lifts)
     site.attach_bundles()
-    site.push("2.0", "1.0")
     assert verify("widget:1.0 --status status.json") == "1.0"
-    assert verify("widget:2.0 --status status.json") == "artifact.renamed"
 
-    digest = digest_text(artifacts[0])
-    site.registry.lies[f"GET /v2/widget/manifests/{digest}"] = Reply(503)
-    assert verify(f"widget@{digest} --status status.json") == "image.unreachable"
+    site.registry.lies[f"GET /v2/widget/referrers/{digest_text(artifacts[0])}"] = Reply(503)
+    assert verify("widget:1.0 --status status.json") == "release.revoked"
+
+
+def test_the_bundle_of_another_version_with_the_same_image_does_not_disguise_a_revocation(
+    site: ImageHarness, verify: Verify
+) -> None:
+    artifacts = site.push("2.0")
+    site.commit("1.0", artifacts)
+    site.attach_bundles()
+    site.commit("2.0", artifacts)
+    site.commit("2.0", artifacts, Action.REVOKE)
+    assert verify("widget:2.0 --status status.json") == "release.revoked"
 
 
 def test_the_bundle_of_a_ratification_is_preferred_to_that_of_its_emergency(
