@@ -146,7 +146,7 @@ def withdraw(connect: Connect, address: str, *, moves_latest: bool) -> None:
             _move_latest(repository, revoked=digests)
         except UserFacingError as failure:
             failure.lead = f"The tag {repository}:latest was not moved"
-            failure.next_step = "Move or delete that tag, or add --no-latest to both commands in agent.toml."
+            failure.next_step = "Move or delete that tag with the registry's own tools."
             failures.append(failure)
 
     if failures:
