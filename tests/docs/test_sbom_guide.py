@@ -2,6 +2,7 @@
 """Runs the instructions about SBOMs with the real Syft, the real cosign, and both verifiers."""
 
 import json
+import re
 import shutil
 from base64 import b64decode
 from pathlib import Path
@@ -129,7 +130,7 @@ def test_the_sbom_of_an_image_is_reviewed_and_attested_with_cosign(
 
     shown = team.run("bob", "review widget@1.1").text
     assert "» 1 added component, according to alice's SBOM │ pypi/leftpad 2.0" in shown
-    assert "The contents of container images were not inspected" in shown
+    assert re.search(r"\d+ changed, [1-9]\d* added", shown), "The review also compares the image's files."
 
     mismatched = f"request widget@1.2 --image {registry}/widget:1.0 --sbom widget-1.1.spdx.json --yes"
     assert "sbom-other-artifact" in team.run("alice", mismatched, exit_code=3).text

@@ -192,7 +192,7 @@ def test_an_emergency_image_gets_a_threshold_keys_signature_after_its_ratificati
     assert [verifier for verifier in verifiers if shell(team, "consumer", verifier).exit == 0] == []
 
     for name in "alice", "bob", "carol":
-        team.run(name, "approve widget@1.0 --yes")
+        team.run(name, "approve widget@1.0 --yes --accept-warnings changed-settings")
     wait_for(team, "Delivered", number=1)
     for verifier in verifiers:
         check(team, "consumer", verifier)
