@@ -62,6 +62,7 @@ nav:
       - docs/install/upgrade.md
   - Tutorials:
       - docs/tutorials/demo.md
+      - docs/tutorials/team-of-three.md
       - docs/tutorials/production.md
   - Core guides:
       - Request and approve:
@@ -77,6 +78,7 @@ nav:
           - docs/how-to/lost-coordinator.md
           - docs/how-to/troubleshooting.md
       - Change the team:
+          - docs/how-to/grow.md
           - docs/how-to/signers.md
           - docs/how-to/change-policy.md
       - Operate:
