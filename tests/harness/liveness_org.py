@@ -2,6 +2,8 @@
 """An organization with people, a CI job, a publisher, and a release key, and what its machines do."""
 
 from contextlib import suppress
+from datetime import datetime
+from functools import partial
 from typing import Any, Final
 
 from quorumseal.errors import QuorumsealError
@@ -15,12 +17,12 @@ from quorumseal.record.awaited_holders import AwaitedHolder, HolderReason
 from quorumseal.release_key.signing_conditions import check_may_sign, find_release_key
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.replay.vetoes import late_vetoes
-from quorumseal.rules.delivery import deliveries_of
+from quorumseal.rules.delivery import Delivery, deliveries_of
 from quorumseal.rules.job_resumption import list_resumable
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import TOKEN_FILE, DeliveryOutcome, Evidence, Receipt, RequestNotes
-from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey
+from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey, Target
 from quorumseal.threshold.acceptance import check_accepted
 from tests.harness.agents import code_of
 from tests.harness.documents import DAY, names, rule, signer, subject
@@ -44,6 +46,15 @@ RULES: Final = {
     "break-glass": rule("break-glass", QUORUM, ROLES, veto=names("security")),
     "hold": rule("hold", QUORUM, ROLES),
 }
+IMAGE_TARGET: Final = Target(
+    name="image",
+    product="widget",
+    files=(),
+    staging="ci.acme.example/widget",
+    location="oci:registry.acme.example/widget",
+    publisher="pub",
+    break_glass=True,
+)
 
 
 def content_of(version: str, build: str) -> bytes:
@@ -54,10 +65,16 @@ def files_of(version: str, build: str) -> tuple[Subject, ...]:
     return (subject(content=content_of(version, build)),)
 
 
+def image_of(tag: str) -> Subject:
+    """Return the image that has this tag in the staging repository."""
+    return replace(subject("widget", tag.encode()), uri=f"oci://{IMAGE_TARGET.staging}:{tag}")
+
+
 class Organization(InMemoryOrg):
     """To change the policy, change attributes such as ``roles``, and then call ``adopt_changes``."""
 
-    def __init__(self, *, has_holders: bool) -> None:
+    def __init__(self, *, has_holders: bool, has_image: bool = False) -> None:
+        self.target = IMAGE_TARGET if has_image else replace(DOWNLOADS, break_glass=True)
         self.roles = dict.fromkeys(("alice", "dan", "frank"), "engineering")
         self.roles |= dict.fromkeys(("bob", "erin", PHONE_USER), "security")
         self.labels = {PHONE_USER: f"{PHONE_USER}/phone"}
@@ -80,6 +97,7 @@ class Organization(InMemoryOrg):
         self.awaited_holders: dict[str, list[AwaitedHolder]] = {}
         self.delivered: dict[str, Request] = {}
         """The request whose bundle the users of each version have."""
+        self.delivered_at: dict[str, datetime] = {}
 
     # People and policies
 
@@ -155,7 +173,7 @@ class Organization(InMemoryOrg):
             agents=tuple(
                 AgentKey(name=name, key=key(f"{self.label_of(name)}/witness")) for name in with_agent
             ),
-            targets=(replace(DOWNLOADS, break_glass=True),),
+            targets=(self.target,),
         )
 
         witnesses = " ".join(self.label_of(name) for name in sorted(self.witnesses))
@@ -190,15 +208,26 @@ class Organization(InMemoryOrg):
 
     def is_held(self, version: str) -> bool:
         """Return whether a hold is in effect. ``validity`` does not say so for an invalid release."""
-        holds = (commit.ceremony for commit in self.commits(version) if commit.request.action is Action.HOLD)
-        return any(hold.until and self.now < hold.until for hold in holds)
+        release = self.find_release(version)
+        return release is not None and not self.active_holds(version) <= release.request.lifts
+
+    def active_holds(self, version: str) -> frozenset[str]:
+        """Return the commit digests of a version's holds that have not expired, even if they are lifted."""
+        holds = (commit for commit in self.commits(version) if commit.request.action is Action.HOLD)
+        active = (hold for hold in holds if hold.ceremony.until and self.now < hold.ceremony.until)
+        return frozenset(hold.chain[-1].entry.digest for hold in active)
+
+    def artifacts_of(self, version: str, build: str) -> tuple[Subject, ...]:
+        return (image_of(f"{version}-{build}"),) if self.target.is_image else files_of(version, build)
 
     def build_of(self, version: str) -> str:
         """Return the build that somebody would bring: the approved one, or else the first."""
         release = self.find_release(version)
         if release is None:
             return BUILDS[0]
-        return next(build for build in BUILDS if files_of(version, build) == release.request.artifacts)
+        return next(
+            build for build in BUILDS if self.artifacts_of(version, build) == release.request.artifacts
+        )
 
     # Machines
 
@@ -217,7 +246,7 @@ class Organization(InMemoryOrg):
             self.cosign_checkpoint(self.label_of(name))
 
     def run_job(self, version: str) -> Request:
-        files = files_of(version, self.build_of(version))
+        files = self.artifacts_of(version, self.build_of(version))
         job = JobRequestParams(
             organization="acme", product="widget", version=version, artifacts=files, evidence={}
         )
@@ -273,15 +302,36 @@ class Organization(InMemoryOrg):
         attempted = []
         for version in VERSIONS:
             release = self.find_release(version)
-            if release is None or version in self.delivered:
+            if release is None or not self._is_ready(release.request):
                 continue
 
             (delivery,) = deliveries_of(release, self.state, self.store, at=self.now)
             if delivery.is_revoked or delivery.due is None or self.now < delivery.due:
                 continue
 
-            self.declare(Receipt, "pub", request=delivery.request, target=DOWNLOADS.name, outcome=outcome)
+            self._report_attempt(delivery, outcome)
             attempted.append(version)
             if outcome is DeliveryOutcome.DELIVERED:
                 self.delivered[version] = release.request
+                self.delivered_at[version] = self.now
         return attempted
+
+    def _report_attempt(self, delivery: Delivery, outcome: DeliveryOutcome) -> None:
+        send_receipt = partial(
+            self.declare, Receipt, "pub", request=delivery.request, target=self.target.name
+        )
+        if self.target.is_image:
+            # A repeat counts only if it has started after the approval or go-ahead that asks for it.
+            send_receipt(outcome=DeliveryOutcome.STARTED)
+
+        if outcome is DeliveryOutcome.REFUSED and delivery.may_be_public:
+            # The real publisher reports a refusal only if nothing is public.
+            send_receipt(outcome=DeliveryOutcome.FAILED, final=True)
+        else:
+            send_receipt(outcome=outcome)
+
+    def _is_ready(self, release: Request) -> bool:
+        """Files are delivered only once. An image can be delivered again, but waits for its signatures."""
+        if not self.target.is_image:
+            return release.version not in self.delivered
+        return release.action is Action.BREAK_GLASS or release.version in self.signed

@@ -12,4 +12,5 @@ run ``python -m tests.liveness SEED``.
 The coordinator's services, the publisher, and the holders are simulated around their real rules. Commands
 never run simultaneously, everybody has the files, and the coordinator is honest once the history is over.
 By then, every listed witness has a working laptop. Policies are built directly, and not with commands.
+Where the release is a container image, a stub answers the lookups, and the image has no layers.
 """

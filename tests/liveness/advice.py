@@ -59,7 +59,7 @@ class Team:
         """Check the duties whose absence the end result would hide, because a rival can finish first."""
         for wish in self._oracle.repeatable(Action.RELEASE):
             commands = self._commands_for(wish.signer, wish.version, PendingAction.REPEAT)
-            keeps_files = any("FILE" not in command for command in commands)
+            keeps_files = any("FILE" not in command and "IMAGE" not in command for command in commands)
             assert keeps_files, f"Forgotten request: {wish.signer}'s release of {wish.version}."
 
         for wish in self._oracle.repeatable(Action.BREAK_GLASS):
@@ -200,6 +200,9 @@ class Team:
 
         if duty.action is PendingAction.WITNESS:
             assert not org.is_waiting_witness(name), f"Refused advice: {name}'s agent may not cosign yet."
+
+        if duty.action is PendingAction.REPLACE_BUNDLE:
+            assert not org.target.is_image, "Unwanted work: the publisher replaces an image's bundle."
 
         if duty.action is PendingAction.RERUN_JOB:
             assert name == org.tag_pusher, f"Refused advice: {name} has no account with the CI provider."

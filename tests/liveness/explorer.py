@@ -136,6 +136,8 @@ def _finish_work(history: History, team: Team, laptops: Laptops, trace: list[str
 def _try_everything(goal: Goal, org: Organization, laptops: Laptops) -> None:
     for template in _ATTEMPTS[goal.need]:
         arguments = template.format(f"widget@{goal.version}")
+        if org.target.is_image:
+            arguments = arguments.replace("FILE", "--image IMAGE")
         command = laptops.fill_in(f"quorumseal {arguments}", goal.version)
         for name in org.laptop_users:
             result = laptops.run(name, command)

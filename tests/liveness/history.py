@@ -10,7 +10,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.statements.notes import DeliveryOutcome
+from quorumseal.statements.notes import DeliveryOutcome, GoAhead
 from tests.harness.documents import HOUR, MINUTE, names, need, revoked_keys
 from tests.harness.keys import key
 from tests.harness.liveness_org import (
@@ -20,7 +20,6 @@ from tests.harness.liveness_org import (
     RULES,
     VERSIONS,
     Organization,
-    files_of,
 )
 from tests.liveness.oracle import Oracle
 
@@ -32,6 +31,8 @@ _LENGTH_WITH_ALL_EVENTS: Final = 24
 _FIRST_SEED_WITH_OUTAGE: Final = 400
 OUTAGE_VERSION: Final = VERSIONS[-1]
 """A history with an outage saves this version for that event, so that nobody has uploaded its files."""
+_SEEDS_WITH_IMAGE: Final = range(420, 1000)
+"""These histories release a container image. They keep their witnesses and seats, and have no outage."""
 _ROLES: Final = ("engineering", "security")
 
 
@@ -44,13 +45,14 @@ class History:
 
     def __init__(self, seed: int, trace: list[str]) -> None:
         self._random = Random(seed)
-        self._has_all_events = seed >= _FIRST_SEED_WITH_ALL_EVENTS
-        self.has_outage = seed >= _FIRST_SEED_WITH_OUTAGE
+        has_image = seed in _SEEDS_WITH_IMAGE
+        self._has_all_events = seed >= _FIRST_SEED_WITH_ALL_EVENTS and not has_image
+        self.has_outage = seed >= _FIRST_SEED_WITH_OUTAGE and not has_image
         self._versions: list[str] = list(VERSIONS)
         if self.has_outage:
             self._versions.remove(OUTAGE_VERSION)
         self._trace = trace
-        self.org = Organization(has_holders=seed % 2 == 1)
+        self.org = Organization(has_holders=seed % 2 == 1, has_image=has_image)
         self.oracle = Oracle(self.org)
         self.events: list[str] = []
         self._blocked: list[str] = []
@@ -63,6 +65,9 @@ class History:
             weights = EVENT_WEIGHTS | WITNESS_AND_SEAT_WEIGHTS
             length = _LENGTH_WITH_ALL_EVENTS
             self._play_event(History.give_seat)
+        elif self.org.target.is_image:
+            weights = EVENT_WEIGHTS | IMAGE_WEIGHTS
+            self._deliver_first_image()
 
         while len(self.events) < length:
             (event,) = self._random.choices(list(weights), list(weights.values()))
@@ -71,6 +76,17 @@ class History:
 
         while self._blocked:
             self._play_event(History.revoke_blocked_key)
+
+    def _deliver_first_image(self) -> None:
+        """Start with a delivered release or emergency, because few histories would get as far as a repeat."""
+        self._play_event(History.request_release)
+        if self._random.random() < 0.5:
+            self._play_event(History.escalate)
+            self._play_event(History.complete_emergency)
+        else:
+            self._play_event(History.complete_quorum)
+        self.org.cosign_checkpoint()
+        self._play_event(History.deliver)
 
     def _play_event(self, event: Callable[["History"], str]) -> None:
         self.org.wait(MINUTE)
@@ -109,6 +125,11 @@ class History:
     def request_revocation(self) -> str:
         return self._request_stop(Action.REVOKE)
 
+    def request_lift(self) -> str:
+        version = self._pick(filter(self.org.is_held, VERSIONS))
+        holds = self.org.active_holds(version)
+        return f"{self._request(Action.RELEASE, version, self.org.build_of(version), holds)} It lifts a hold."
+
     def escalate(self) -> str:
         regular = self._pick_open(Action.RELEASE)
         emergency = self.org.escalate(regular, self.org.label_of(self._pick(self.org.laptop_users)))
@@ -119,12 +140,13 @@ class History:
         version = self._pick(filter(self.org.find_release, VERSIONS))
         return self._request(action, version, self.org.build_of(version))
 
-    def _request(self, action: Action, version: str, build: str) -> str:
+    def _request(self, action: Action, version: str, build: str, lifts: frozenset[str] = frozenset()) -> str:
         org = self.org
         name = self._pick(org.laptop_users)
         notes = org.request_notes("It is needed.")
+        artifacts = org.artifacts_of(version, build)
         request = org.submit_request(
-            org.label_of(name), action, version, artifacts=files_of(version, build), notes=notes
+            org.label_of(name), action, version, artifacts=artifacts, notes=notes, lifts=lifts
         )
         self.oracle.note_request(request)
         return f"{name} requests: {action} {version}, with the {build} build."
@@ -146,6 +168,17 @@ class History:
         description = self._approve(self._pick_open(Action.BREAK_GLASS), self.org.laptop_users[::-1])
         self.org.wait(self.org.settings.veto_window)
         return description
+
+    def complete_hold(self) -> str:
+        return self._approve(self._pick_open(Action.HOLD), self.org.laptop_users)
+
+    def go_ahead(self) -> str:
+        org = self.org
+        release = self._pick(filter(None, map(org.find_release, org.delivered))).request
+        name = self._pick(org.laptop_users)
+        org.declare(GoAhead, org.label_of(name), request=release.digest, policy=org.state.policy.digest)
+        self.oracle.note_go_ahead(release.version)
+        return f"{name} asks to deliver {release.version} again."
 
     def veto(self) -> str:
         version = self._pick(version for version in VERSIONS if self.org.ceremonies(version))
@@ -356,6 +389,8 @@ class History:
         return self._attempt_deliveries(DeliveryOutcome.REFUSED)
 
     def _attempt_deliveries(self, outcome: DeliveryOutcome) -> str:
+        if self.org.target.is_image:
+            self.org.sign_releases()
         versions = self.org.deliver_releases(outcome)
         if not versions:
             raise _NotPossibleError
@@ -437,4 +472,11 @@ WITNESS_AND_SEAT_WEIGHTS: Final[dict[Callable[[History], str], int]] = {
     History.move_seat: 2,
     History.lose_seat: 4,
     History.end_protection: 1,
+}
+
+IMAGE_WEIGHTS: Final[dict[Callable[[History], str], int]] = {
+    History.complete_hold: 30,
+    History.request_lift: 30,
+    History.go_ahead: 6,
+    History.refuse_delivery: 8,
 }

@@ -4,7 +4,7 @@
 import os
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from datetime import datetime, timedelta
 from hashlib import sha256
@@ -20,7 +20,9 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.rpc.transport import PublishedRelease, ReleaseKeyStatus
+from quorumseal.statements.image_file_split import images_in
 from signer_agent.home.home import AgentHome, AgentSettings
+from signer_agent.inspection.images.lookup import ImageDescription, ImageQuery
 from signer_agent.inspection.inspector_runner import InspectionResult
 from signer_agent.replica.own_signatures import SignatureRecord
 from signer_agent.replica.own_stops import OwnStop
@@ -28,7 +30,7 @@ from tests.harness.agents import write_key
 from tests.harness.cli_org import PublishingTransport
 from tests.harness.documents import ARTIFACT
 from tests.harness.keys import secret
-from tests.harness.liveness_org import BUILDS, VERSIONS, Organization, content_of
+from tests.harness.liveness_org import BUILDS, VERSIONS, Organization, content_of, image_of
 from tests.harness.process_org import CommandResult
 from tests.harness.signed_elsewhere import check_no_alarm
 
@@ -133,10 +135,15 @@ class Laptops:
 
     def fill_in(self, command: str, version: str) -> str:
         """Replace a command's placeholders with a reason, and with a build of the version."""
+        command = command.replace("TEXT", "Because.")
+        build = self._org.build_of(version)
+        if images := images_in(self._org.artifacts_of(version, build)):
+            return command.replace("IMAGE", images[0].address)
+
         file = Path("builds", version, ARTIFACT)
         file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(content_of(version, self._org.build_of(version)))
-        return command.replace("FILE", str(file)).replace("TEXT", "Because.")
+        file.write_bytes(content_of(version, build))
+        return command.replace("FILE", str(file))
 
     def _home(self, name: str) -> AgentHome:
         home = AgentHome.find(str(Path.cwd() / name))
@@ -178,8 +185,15 @@ def open_laptops(org: Organization) -> Iterator[Laptops]:
         patch.setattr("quorumseal.interop.job_request_checks.fetch_keys", lambda _: issuer_keys)
         patch.setattr("signer_agent.releases.confirmations.MAX_WAIT_SECONDS", 0)
         patch.setattr("signer_agent.review.review.inspect_release", lambda *_: InspectionResult())
+        patch.setattr("signer_agent.review.images.describe", _describe_images)
         _use_clock_of(org, patch)
         yield Laptops(org, transport, terminal)
+
+
+def _describe_images(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
+    """Answer for a staging repository that has every build."""
+    tags = (query.address.rpartition(":")[2] for query in queries)
+    return tuple(ImageDescription(artifacts=(image_of(tag),)) for tag in tags)
 
 
 def _use_clock_of(org: Organization, patch: pytest.MonkeyPatch) -> None:

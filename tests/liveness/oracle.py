@@ -6,6 +6,7 @@ how their requests ended. It relies on the product only to say what is approved,
 """
 
 from collections.abc import Callable, Iterator
+from datetime import datetime
 from enum import StrEnum
 from typing import Final, NamedTuple
 
@@ -66,6 +67,7 @@ class Oracle:
         """The files that were requested before a veto. Even their author has to bring them again."""
         self._called_off: set[str] = set()
         """The digests of the regular requests that were canceled, or that may be a thief's."""
+        self._go_ahead_times: dict[str, datetime] = {}
 
     def note_request(self, request: Request) -> None:
         self._forget(lambda wish: _purpose(wish) == _purpose(request))
@@ -82,6 +84,9 @@ class Oracle:
         self._vetoed_files |= {ceremony.request.artifacts for ceremony in self._org.ceremonies(version)}
         if release := self._org.find_release(version):
             self._vetoed.add(release.request.digest)
+
+    def note_go_ahead(self, version: str) -> None:
+        self._go_ahead_times[version] = self._org.now
 
     def note_distrust(self, name: str, key_id: str) -> None:
         """Forget what was requested while a member had a key that is now blocked or revoked."""
@@ -135,7 +140,15 @@ class Oracle:
 
     def check_deliveries(self, versions: list[str]) -> None:
         for version in versions:
-            assert not self.is_being_stopped(version), f"Lost pause: {version} was delivered despite a stop."
+            is_stopped = self.is_being_stopped(version) or self._is_stopped(version)
+            assert not is_stopped, f"Lost pause: {version} was delivered despite a stop."
+
+    def _is_stopped(self, version: str) -> bool:
+        org = self._org
+        approved = [commit.request for commit in org.commits(version)]
+        is_revoked = any(request.action is Action.REVOKE for request in approved)
+        newest = [request for request in approved if request.action.releases][-1]
+        return is_revoked or org.is_held(version) or newest.digest in self._vetoed
 
     def _forget(self, is_ended: Callable[[Request], bool]) -> None:
         self._wishes = [wish for wish in self._wishes if not is_ended(wish)]
@@ -193,7 +206,7 @@ class Oracle:
         elif release.request.action is Action.BREAK_GLASS:
             yield from self._needs_of_emergency(release.request)
         elif validity is Validity.GOOD:
-            yield from self._needs_of_valid_release(version)
+            yield from self._needs_of_valid_release(release.request)
         else:
             yield Need.VALIDITY
 
@@ -208,17 +221,31 @@ class Oracle:
 
         yield Need.RATIFICATION
         is_valid = self._org.validity(emergency.version) is Validity.PROVISIONAL
-        if is_valid and emergency.version not in self._org.delivered:
+        if is_valid and self._needs_delivery(emergency):
             yield Need.DELIVERY
 
-    def _needs_of_valid_release(self, version: str) -> Iterator[Need]:
+    def _needs_of_valid_release(self, release: Request) -> Iterator[Need]:
+        version = release.version
         if version not in self._org.signed:
             yield Need.SIGNATURE
 
-        if version not in self._org.delivered:
+        if self._needs_delivery(release):
             yield Need.DELIVERY
         elif self._is_recent_emergency(self._org.delivered[version]):
             yield Need.BUNDLE
+
+    def _needs_delivery(self, release: Request) -> bool:
+        """An image must have the bundle of its newest approval, and be delivered after each go-ahead."""
+        org = self._org
+        version = release.version
+        if version not in org.delivered:
+            return True
+        if not org.target.is_image:
+            return False
+
+        asked_at = self._go_ahead_times.get(version)
+        is_asked_again = asked_at is not None and org.delivered_at[version] < asked_at
+        return is_asked_again or org.delivered[version] != release
 
     def _is_called_off(self, request: Request) -> bool:
         return require_readable(request_notes(request)).escalates in self._called_off

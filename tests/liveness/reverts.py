@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rules for work (ADR 65), witnesses, and seats, each taken out of the product, with a history that fails.
+"""Rules for work (ADR 65), witnesses, seats, and images, each taken out, with a history that then fails.
 
 A change to the events or their weights gives every seed another history. To find a new seed for a revert, run
 ``python -m tests.liveness --quiet --revert NAME SEED...``.
@@ -8,9 +8,10 @@ A change to the events or their weights gives every seed another history. To fin
 from typing import Final, NamedTuple
 
 from quorumseal.policy.root_roles import root_roles_of
-from quorumseal.record.duties import _DutyFinder
+from quorumseal.record.duties import _DutyFinder, list_emergency_targets
 from quorumseal.replay.stops import StopTracker
 from quorumseal.rules import version_conflicts, work
+from quorumseal.rules.delivery import _DeliveryFinder
 from quorumseal.rules.trial_run import TrialRun
 from signer_agent.releases import unfinished_uploads
 from signer_agent.replica import witness
@@ -198,5 +199,29 @@ REVERTS: Final = {
         PlantedBug(submission.prepare_to_send, "if params.uploads:", "if False:"),
         seed=402,
         failure="Lost upload",
+    ),
+    "an image is delivered only once": Revert(
+        PlantedBug(_DeliveryFinder._delivery_to, "is_current or not target.is_image", "True"),
+        seed=439,
+        failure="Dead end",
+    ),
+    "a go-ahead does not repeat an image's delivery": Revert(
+        PlantedBug(_DeliveryFinder._delivery_to, "if is_current", "if self._newest.declarations(Receipt)"),
+        seed=453,
+        failure="Dead end",
+    ),
+    "a repeat ignores a hold": Revert(
+        PlantedBug(
+            _DeliveryFinder._delivery_to,
+            "if reason:",
+            "if reason and not (reason == 'held' and _was_delivered(receipts)):",
+        ),
+        seed=440,
+        failure="Lost pause",
+    ),
+    "a person must replace an image's bundle": Revert(
+        PlantedBug(list_emergency_targets, " and not target.is_image", ""),
+        seed=439,
+        failure="Unwanted work",
     ),
 }

@@ -7,18 +7,18 @@ import pytest
 
 from tests.harness.signed_elsewhere import FALSE_ALARM, stop_recording
 from tests.liveness.explorer import explore
-from tests.liveness.history import EVENT_WEIGHTS, WITNESS_AND_SEAT_WEIGHTS, History
+from tests.liveness.history import EVENT_WEIGHTS, IMAGE_WEIGHTS, WITNESS_AND_SEAT_WEIGHTS, History
 from tests.liveness.outage import interrupt_request
 from tests.liveness.reverts import REVERTS
 
 pytestmark = pytest.mark.slow
 
-EVERYDAY_SEEDS: Final = (6, 53, 305, 400)
-FURTHER_SEEDS: Final = (0, 13, 20, 46, 63, 297, 312)
+EVERYDAY_SEEDS: Final = (6, 53, 305, 400, 428)
+FURTHER_SEEDS: Final = (0, 13, 20, 46, 63, 297, 312, 438)
 """Together with the everyday histories, these include every event."""
 REGRESSION_SEEDS: Final = (9152, 9245, 70148)
 """In these histories, another request once hid an approval that was never witnessed."""
-DEEP_SEEDS: Final = range(420)
+DEEP_SEEDS: Final = range(460)
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_the_chosen_histories_include_every_event() -> None:
         history.play()
         played.update(history.events)
 
-    assert played == {event.__name__ for event in EVENT_WEIGHTS | WITNESS_AND_SEAT_WEIGHTS}
+    assert played == {event.__name__ for event in EVENT_WEIGHTS | WITNESS_AND_SEAT_WEIGHTS | IMAGE_WEIGHTS}
 
 
 @pytest.mark.parametrize("name", REVERTS)
@@ -57,7 +57,7 @@ def test_no_history_has_a_dead_end_or_refused_advice(seed: int, request: pytest.
     facts = ['have a confirmed "cannot finish"' if outcome.impossible else "finish all work"]
     if outcome.waiting_witnesses:
         facts.append("run the agent of a waiting witness")
-    for event in (*WITNESS_AND_SEAT_WEIGHTS, interrupt_request):
+    for event in (*WITNESS_AND_SEAT_WEIGHTS, History.request_lift, History.go_ahead, interrupt_request):
         if event.__name__ in outcome.events:
             facts.append(f"include {event.__name__}")
 
