@@ -10,5 +10,8 @@ with the kernel.
 who has broken either Ed25519 and P-256, or ML-DSA (see ``hybrid_keys``). ``planted_bugs`` lists bugs that
 these attackers must find.
 
+``image_target`` simulates the releases of a container image, and checks the delivery rules instead of the
+kernel: which attempts a publisher may make, and which image the tag ``latest`` names.
+
 A failure prints its seed and the sequence of events. To replay it, call ``explore(play, [seed])``.
 """
