@@ -102,11 +102,16 @@ def _list_bundles(directory: str) -> dict[str, int]:
         return {os.path.join(directory, entry.name): entry.stat().st_size for entry in first_bundles}
 
 
+def read_request_payload(bundle: bytes) -> bytes:
+    """Return a bundle's request payload without verifying it, or raise an error if there is none."""
+    rest = bundle.partition(_FIRST_PAYLOAD)[2]
+    return decode_base64(rest[: rest.index(b'"')].decode())
+
+
 def _peek_at_request(path: str) -> bytes:
     """Return a bundle's request payload, or empty bytes if it is invalid, so that the search can continue."""
     try:
-        rest = read_bytes(path, MAX_DOCUMENT_BYTES).partition(_FIRST_PAYLOAD)[2]
-        return decode_base64(rest[: rest.index(b'"')].decode())
+        return read_request_payload(read_bytes(path, MAX_DOCUMENT_BYTES))
     except (QuorumsealError, ValueError):
         return b""
 

@@ -14,7 +14,8 @@ from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_c
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.ceremony import Ceremony
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject, read_payload
+from quorumseal.kernel.statements import Request
 from quorumseal.oci.errors import ImageError
 from quorumseal.oci.reference import ImageReference, find_reference, read_reference, tag_fits
 from quorumseal.oci.referrers import fetch_attachments
@@ -22,7 +23,7 @@ from quorumseal.oci.registry import Repository
 from quorumseal.statements.image_file_split import RequestedImage, digest_text
 from quorumseal.statements.policy_settings import published_images
 from quorumseal.system.files import read_bytes
-from quorumseal.verification.bundle_discovery import check_bundle_name
+from quorumseal.verification.bundle_discovery import check_bundle_name, read_request_payload
 from quorumseal.verification.error_messages import explain, explaining
 from quorumseal.verification.hashed_files import explaining_bundle
 from quorumseal.verification.result import VerificationResult, VerifyOptions
@@ -60,7 +61,7 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
 
 
 def _check_not_revoked(digest: str, context: TrustContext, product: str | None) -> None:
-    """Refuse a digest that a revocation lists. Only a bundle could show that the revocation was lifted."""
+    """Name the revocation that lists a refused image's digest, if there is one."""
     for revocation in context.list_revocations():
         digests = {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
         if digest in digests and product in (None, revocation.product):
@@ -103,7 +104,12 @@ def _verify_with_bundle(
     at = options.at
     inputs = options.inputs_for((), needs_files=False)
     with explaining_bundle(options.bundle or "bundle", inputs, context, at):
-        release = context.verify(data, inputs, at)
+        try:
+            release = context.verify(data, inputs, at)
+        except QuorumsealError as error:
+            if exit_code_of(error.code) is ExitCode.REVOKED:
+                _check_lists(data, digest)
+            raise
         ceremony = release.commit.ceremony
 
         image, artifact = _match(ceremony, read_reference(address), digest, renamed=options.renamed)
@@ -122,6 +128,13 @@ def _verify_with_bundle(
         )
         require(options.allow_demo or not verified.is_demo, "release.demo")
     return verified
+
+
+def _check_lists(stopped_bundle: bytes, digest: str) -> None:
+    """Keep the genuine bundle of a revoked or held release from making an unrelated image look like it."""
+    request = read_payload(read_request_payload(stopped_bundle), Request)
+    is_listed = digest in map(digest_text, request.artifacts)
+    require(is_listed, "artifact.other", release=f"{request.product} {request.version}")
 
 
 def _match(

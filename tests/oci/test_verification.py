@@ -217,3 +217,14 @@ def test_the_bundle_of_a_ratification_is_preferred_to_that_of_its_emergency(
         site.attach_bundles()
         assert main(line.split()) == 0
         assert ("emergency" in capsys.readouterr().out) == (action is Action.BREAK_GLASS)
+
+
+def test_the_bundle_of_a_revoked_release_does_not_make_another_image_look_revoked(
+    site: ImageHarness, verify: Verify
+) -> None:
+    revoked = site.commit("1.0", site.push("1.0"))
+    bundle = site.org.bundle(revoked)
+    site.commit("1.0", revoked.artifacts, Action.REVOKE)
+
+    push_attachment(site.registry.repository(), digest_text(site.push("1.1")[0]), BUNDLE_TYPE, bundle)
+    assert verify("widget:1.1 --status status.json") == "artifact.other"
