@@ -107,3 +107,9 @@ def test_a_rebuilder_that_may_not_read_the_registry_names_the_setting(rebuilder:
     printed = rebuilder.decide(image, {"widget.digest": digest_text(image[0])})
     assert "Did not approve" in printed
     assert "registries" in printed
+
+
+def test_one_digest_file_does_not_vouch_for_two_repositories(rebuilder: Rebuilder) -> None:
+    first = rebuilder.push("debug/widget")
+    artifacts = (*first, *rebuilder.push("shop/widget"))
+    assert "end with the same name" in rebuilder.decide(artifacts, {"widget.digest": digest_text(first[0])})
