@@ -53,7 +53,7 @@ BUGS: Final = {
         12,
     ),
     "latest moves back to an approval whose proofs were delivered": (
-        PlantedBug(delivery.find_fallback, " and _was_delivered_by(at, release, target)", ""),
+        PlantedBug(delivery.find_fallback, " and _has_receipt_until(at, release, target)", ""),
         2,
     ),
     "latest moves back to the highest version": (
