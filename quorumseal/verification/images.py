@@ -77,7 +77,8 @@ def _verify_with_any_bundle(
 
     Anyone with push access can attach arbitrary data to an image, so each bundle is verified separately.
     """
-    bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
+    attached = fetch_attachments(repository, digest, BUNDLE_TYPE)
+    bundles: Iterable[bytes] = (data for data in attached if _may_list(data, digest))
     if options.bundle is not None:
         with explaining(organization=context.trust.organization, document=options.bundle):
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
@@ -104,12 +105,7 @@ def _verify_with_bundle(
     at = options.at
     inputs = options.inputs_for((), needs_files=False)
     with explaining_bundle(options.bundle or "bundle", inputs, context, at):
-        try:
-            release = context.verify(data, inputs, at)
-        except QuorumsealError as error:
-            if exit_code_of(error.code) is ExitCode.REVOKED:
-                _check_lists(data, digest)
-            raise
+        release = context.verify(data, inputs, at)
         ceremony = release.commit.ceremony
 
         image, artifact = _match(ceremony, read_reference(address), digest, renamed=options.renamed)
@@ -130,11 +126,13 @@ def _verify_with_bundle(
     return verified
 
 
-def _check_lists(stopped_bundle: bytes, digest: str) -> None:
-    """Keep the genuine bundle of a revoked or held release from making an unrelated image look like it."""
-    request = read_payload(read_request_payload(stopped_bundle), Request)
-    is_listed = digest in map(digest_text, request.artifacts)
-    require(is_listed, "artifact.other", release=f"{request.product} {request.version}")
+def _may_list(bundle: bytes, digest: str) -> bool:
+    """Return false for the bundle of other images, whose errors would be mistaken for this image's."""
+    try:
+        request = read_payload(read_request_payload(bundle), Request)
+    except (QuorumsealError, ValueError):
+        return True  # The kernel says what is wrong with it.
+    return digest in map(digest_text, request.artifacts)
 
 
 def _match(

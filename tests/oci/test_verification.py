@@ -227,4 +227,4 @@ def test_the_bundle_of_a_revoked_release_does_not_make_another_image_look_revoke
     site.commit("1.0", revoked.artifacts, Action.REVOKE)
 
     push_attachment(site.registry.repository(), digest_text(site.push("1.1")[0]), BUNDLE_TYPE, bundle)
-    assert verify("widget:1.1 --status status.json") == "artifact.other"
+    assert verify("widget:1.1 --status status.json") == "bundle.missing"
