@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.statements.file_names import check_artifact_names
-from quorumseal.statements.image_file_split import files_in, images_in
+from quorumseal.statements.image_file_split import files_in, images_in, placeholders_for
 from tests.kernel.results import answer
 
 DIGEST = "sha256:" + "00" * 32
@@ -39,3 +39,13 @@ def test_a_platform_name_may_be_nested_under_its_image_but_not_contain_shell_cha
     )
     misleading = artifact("widget/$(id)", "r.example/widget")
     assert answer(check_artifact_names, [misleading]) == "request.file_name character"
+
+
+@pytest.mark.parametrize(
+    ("uris", "expected"),
+    [([None], "FILE"), (["oci://a"], "--image IMAGE"), ([None, "oci://a"], "FILE --image IMAGE")],
+)
+def test_a_suggested_command_has_a_placeholder_for_each_kind_of_artifact(
+    uris: list[str | None], expected: str
+) -> None:
+    assert placeholders_for(uris) == expected

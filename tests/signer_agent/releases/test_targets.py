@@ -32,6 +32,7 @@ POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
 WITH_NPM = with_targets(
     replace(PYPI, name="npm", location="npm:widget", files=("widget.tgz",), break_glass=True)
 )
+WITH_IMAGE_TARGET: pytest.MarkDecorator = pytest.mark.policy(**with_targets(IMAGE_TARGET))
 
 pytestmark = pytest.mark.policy(**POLICY_CHANGES)
 
@@ -249,7 +250,7 @@ def test_a_refused_decoy_does_not_suggest_that_nothing_is_published(people: CliO
     assert f"widget 1.0 goes to npm (npm:widget), {NPM_CAVEAT}." in reviewed
 
 
-@pytest.mark.policy(**with_targets(IMAGE_TARGET))
+@WITH_IMAGE_TARGET
 def test_publish_repeats_a_delivered_image_unless_it_is_on_hold(people: CliOrg) -> None:
     org = people.org
     first, held = (org.release(version, artifacts=image_of(version)) for version in ("1.0", "1.1"))
@@ -263,7 +264,7 @@ def test_publish_repeats_a_delivered_image_unless_it_is_on_hold(people: CliOrg) 
     assert status(org, held) == "delivered"
 
 
-@pytest.mark.policy(**with_targets(IMAGE_TARGET))
+@WITH_IMAGE_TARGET
 def test_someone_who_cannot_repeat_the_request_for_an_image_is_told_to_bring_one(people: CliOrg) -> None:
     people.org.reject(people.org.submit_request(artifacts=image_of("1.0")), "carol")
     assert people.refused("rita", "request widget@1.0").err.endswith("request widget@1.0 --image IMAGE\n")
