@@ -138,7 +138,8 @@ class _Simulation:
     def _approve(self, action: str, version: str, image: str, lifts: frozenset[str]) -> Request:
         name = self._builds[image]
         request = self._org.release(version, action, artifacts=(image_of(name),), lifts=lifts)
-        self._tell(f"approved: {action} {version} with {name}{', with a lift' if lifts else ''}")
+        remark = ", with a lift" if lifts else ""
+        self._tell(f"approved: {action} {version} with {name}{remark}")
         return request
 
     def _sign_go_ahead(self, release: Release) -> None:

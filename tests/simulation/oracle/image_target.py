@@ -40,7 +40,9 @@ class Release:
     def numbers(self) -> list[int]:
         """The parts of the version, or nothing if it is not numeric."""
         parts = self.version.split(".")
-        return [int(part) for part in parts] if all(part.isdigit() for part in parts) else []
+        if not all(part.isdigit() for part in parts):
+            return []
+        return [int(part) for part in parts]
 
     def is_same_as(self, other: "Release") -> bool:
         return (self.version, self.image) == (other.version, other.image)
