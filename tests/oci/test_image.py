@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.oci.image import inspect_image, requested_image
 from quorumseal.oci.image_parser import INDEX, MANIFEST, MAX_PLATFORMS
 from quorumseal.oci.reference import read_reference
@@ -18,7 +19,9 @@ from tests.harness.database_org import refuses
 from tests.oci.fake_registry import FakeRegistry, Reply
 from tests.oci.small_image import PLATFORMS, SmallImage, described, json_of, small_image
 
+AMD64: dict[str, Any] = {"os": "linux", "architecture": "amd64"}
 DIGEST = "sha256:" + "0" * 64
+DOCKER_LIST = "application/vnd.docker.distribution.manifest.list.v2+json"
 LAYER = {"mediaType": "application/vnd.oci.image.layer.v1.tar", "digest": DIGEST, "size": 1}
 
 
@@ -118,21 +121,47 @@ def changed_names(registry: FakeRegistry, old: SmallImage, new: SmallImage) -> d
     return {change.name: change.is_warning for change in compare_settings([image])}
 
 
+def index_with(**fields: Any) -> SmallImage:
+    """Return an index whose only entry has these fields, in addition to those that identify its image."""
+    image = small_image(platforms=["linux/amd64"])
+    entry = described(image.manifests[0].data, MANIFEST) | fields
+    return small_image(platforms=["linux/amd64"], index={"manifests": [entry]})
+
+
 @pytest.mark.parametrize(
-    "platform",
+    ("old", "new"),
     [
-        {},
-        {"os": "linux", "variant": "amd64"},
-        {"os": "linux", "architecture": "amd64", "os.features": ["x"]},
+        ({"platform": AMD64}, {}),
+        ({"platform": AMD64}, {"platform": {}}),
+        ({}, {"platform": {}}),
+        ({"platform": None}, {"platform": {}}),
+        ({"platform": AMD64}, {"platform": {"os": "linux", "variant": "amd64"}}),
+        ({"platform": AMD64}, {"platform": AMD64 | {"os.features": ["x"]}}),
+        ({"platform": AMD64}, {"platform": AMD64 | {"unknown": "x"}}),
+        ({"platform": AMD64}, {"platform": AMD64, "artifactType": "application/example"}),
     ],
 )
-def test_another_way_to_select_a_platform_of_the_same_name_is_a_changed_setting(
-    registry: FakeRegistry, platform: dict[str, Any]
+def test_a_changed_entry_of_an_index_is_a_changed_setting(
+    registry: FakeRegistry, old: dict[str, Any], new: dict[str, Any]
 ) -> None:
-    old = small_image(platforms=["linux/amd64"])
-    (entry,) = old.index.read()["manifests"]
-    new = small_image(index={"manifests": [entry | {"platform": platform}]})
-    assert changed_names(registry, old, new) == {"Platform in the index": True}
+    assert changed_names(registry, index_with(**old), index_with(**new)) == {"Entry in the index": True}
+
+
+@pytest.mark.parametrize(
+    ("annotation", "warnings"),
+    [
+        ("io.github.containers.compression.zstd", {"Entry in the index": True}),
+        ("vnd.docker.reference.type", {"Entry in the index": True}),
+        ("org.opencontainers.image.ref.name", {"Entry in the index": True}),
+        ("org.opencontainers.image.created", {}),
+    ],
+)
+def test_an_entrys_annotation_is_a_setting_unless_it_only_describes_the_image(
+    registry: FakeRegistry, annotation: str, warnings: dict[str, bool]
+) -> None:
+    old = index_with(platform=AMD64)
+    new = index_with(platform=AMD64, annotations={annotation: "true"})
+    assert changed_names(registry, old, new) == {f"index entry annotation {annotation}": False, **warnings}
 
 
 def test_a_config_that_stops_naming_its_platform_is_a_changed_setting(registry: FakeRegistry) -> None:
@@ -162,6 +191,16 @@ def test_the_order_of_an_index_is_a_setting_only_if_two_platforms_could_fit_one_
 
     old, new = (small_image(index={"manifests": order}) for order in (entries, entries[::-1]))
     assert changed_names(registry, old, new) == ({"Position in the index": True} if is_changed else {})
+
+
+def test_the_type_of_an_index_is_a_setting_if_two_platforms_could_fit_one_computer(
+    registry: FakeRegistry,
+) -> None:
+    platforms = ["linux/amd64", "linux/x86_64"]
+    old = small_image(platforms=platforms)
+    new = small_image(platforms=platforms, index={"mediaType": DOCKER_LIST})
+    new = replace(new, index=replace(new.index, media_type=DOCKER_LIST))
+    assert changed_names(registry, old, new) == {"Position in the index": True}
 
 
 def test_an_entrys_annotation_cannot_hide_one_of_the_index(registry: FakeRegistry) -> None:

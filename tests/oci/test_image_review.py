@@ -251,7 +251,8 @@ def test_a_withheld_or_false_layer_is_named_and_never_counted_or_cached(
 def test_a_full_disk_is_not_blamed_on_the_network(registry: FakeRegistry, tmp_path: Path) -> None:
     layer = tar(entry("large", bytes(1 << 20)))
     small_image(layers=[layer]).place(registry, "1.0")
-    draft, path = tmp_path / "draft", tmp_path / "layer"
+    draft = tmp_path / "draft"
+    path = tmp_path / "layer"
     draft.symlink_to("/dev/full")
 
     image = ImageQuery(address=f"{registry.host}/widget:1.0")
@@ -314,8 +315,10 @@ def test_the_previous_image_is_found_at_the_destination_only_if_the_settings_all
         )
         team.people.org.change(notes=replace(SETTINGS, targets=(target,)).to_json())
         team.people.org.release(**team.push("1.0"))
-        destination.manifests, team.registry.manifests = team.registry.manifests, {}
-        destination.blobs, team.registry.blobs = team.registry.blobs, {}
+        destination.manifests = team.registry.manifests
+        destination.blobs = team.registry.blobs
+        team.registry.manifests = {}
+        team.registry.blobs = {}
         team.people.org.submit_request(**team.push("1.1", [base(), app(45)]))
 
         assert "baseline-missing" in team.warnings()
@@ -327,9 +330,11 @@ def test_the_previous_image_is_found_at_the_destination_only_if_the_settings_all
         assert "- │ TIMEOUT = 30" in team.diff()
 
 
-def test_a_new_platform_warns_and_a_removed_one_is_named(team: Team) -> None:
+def test_a_new_platform_and_a_removed_one_each_warn(team: Team) -> None:
     team.update(platforms=["linux/amd64", "linux/s390x"])
-    assert team.warnings()["new-artifact"] == "warning"
+    warnings = team.warnings()
+    assert warnings["new-artifact"] == "warning"
+    assert warnings["removed-artifact"] == "warning"
     shown = team.people.run("alice", "review widget@1.1").text
     assert "New platform that was not in version 1.0 │ widget/linux/s390x" in shown
     assert "only the previous release has │ widget/linux/arm64" in shown

@@ -19,7 +19,6 @@ from quorumseal.record.finding_types import (
     NOT_INSPECTED,
     Finding,
     critical,
-    fact,
     unchecked,
     warning,
 )
@@ -137,7 +136,8 @@ def _report_platforms(image: LocalImage, inputs: InspectionInput) -> Iterator[Fi
         if added := sorted(new - old):
             yield warning("new-artifact", f"New platform that was not in version {version}", added)
         if removed := sorted(old - new):
-            yield fact("removed-artifact", "Platforms that only the previous release has", removed)
+            # A computer whose platform is gone may run another one, such as linux/386 for linux/amd64.
+            yield warning("removed-artifact", "Platforms that only the previous release has", removed)
 
 
 def _read_platform(
