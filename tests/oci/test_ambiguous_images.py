@@ -77,9 +77,9 @@ def test_an_unusual_but_unambiguous_image_is_accepted(kind: str) -> None:
     assert len(read(HONEST_IMAGES[kind]).platforms) == 1
 
 
-def test_unknown_settings_and_unpaired_surrogates_are_returned_as_printable_text() -> None:
-    (platform,) = read(ImageDraft(settings={"User": "app\ud800", "NetworkDisabled": True})).platforms
-    assert platform.configuration.settings == {"User": "app\\ud800", "config NetworkDisabled": "true"}
+def test_an_unknown_setting_is_returned_with_the_known_ones() -> None:
+    (platform,) = read(ImageDraft(settings={"User": "app", "NetworkDisabled": True})).platforms
+    assert platform.configuration.settings == {"User": "app", "config NetworkDisabled": "true"}
 
 
 OTHER_IMAGE = ImageDraft(settings={"User": "other"}).write_top_descriptor()

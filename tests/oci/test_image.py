@@ -203,6 +203,17 @@ def test_the_type_of_an_index_is_a_setting_if_two_platforms_could_fit_one_comput
     assert changed_names(registry, old, new) == {"Position in the index": True}
 
 
+def test_a_registry_cannot_choose_the_type_of_an_index_that_omits_it(registry: FakeRegistry) -> None:
+    image = small_image()
+    untyped = json_of({"schemaVersion": 2, "manifests": image.index.read()["manifests"]})
+    for tag, media_type in ("oci", INDEX), ("docker", DOCKER_LIST):
+        replace(image, index=FetchedManifest(data=untyped, media_type=media_type)).place(registry, tag)
+
+    assert len(inspect_image(registry.repository(), "oci").platforms) == 2
+    with refuses("image.malformed", match="does not say that it is one"):
+        inspect_image(registry.repository(), "docker")
+
+
 def test_an_entrys_annotation_cannot_hide_one_of_the_index(registry: FakeRegistry) -> None:
     old = small_image(platforms=["linux/amd64"], index={"annotations": {"k": "good"}})
     (entry,) = old.index.read()["manifests"]
@@ -217,6 +228,9 @@ def test_an_entrys_annotation_cannot_hide_one_of_the_index(registry: FakeRegistr
         {"config": {"config": {"Healthcheck": {"test": ["evil"], "Test": ["good"]}}}},
         {"config": {"config": {"StopTimeout": 1, "stoptimeout": 2}}},
         {"config": {"container_config": {"Healthcheck": {}}}},
+        {"config": {"config": {"Env": ["K\ud800=1", "K\ud801=2"]}}},
+        {"config": {"config": {"Labels": {"k": None}}}},
+        {"index": {"annotations": {"k\ud800": "1"}}},
         {"index": {"annotations": {"large": "x" * (3 << 20)}}},
     ],
 )
