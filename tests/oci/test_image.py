@@ -210,7 +210,7 @@ def test_a_registry_cannot_choose_the_type_of_an_index_that_omits_it(registry: F
         replace(image, index=FetchedManifest(data=untyped, media_type=media_type)).place(registry, tag)
 
     assert len(inspect_image(registry.repository(), "oci").platforms) == 2
-    with refuses("image.malformed", match="does not say that it is one"):
+    with refuses("image.malformed", match="has another type"):
         inspect_image(registry.repository(), "docker")
 
 

@@ -19,6 +19,7 @@ from quorumseal.oci.referrers import (
     push_attachment,
 )
 from quorumseal.oci.registry import FetchedManifest
+from quorumseal.oci.tagged_lists import build_manifest
 from quorumseal.oci.withdrawal import remove_marked
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.database_org import refuses
@@ -238,6 +239,15 @@ def test_an_overflowing_json_number_does_not_prevent_removing_a_signature(
     registry.repository().push_manifest(f"{TAG}.sig", FetchedManifest(data=there, media_type=MANIFEST))
     remove_marked(registry.repository(), IMAGE, {"ours": "a"}, record)
     assert registry.repository().find_manifest(f"{TAG}.sig") is None
+
+
+def test_an_unreadable_entry_in_the_fallback_list_does_not_prevent_an_attachment(
+    registry: FakeRegistry,
+) -> None:
+    planted = build_manifest(INDEX, manifests=[{"digest": IMAGE, "annotations": {"a": "\ud800"}}])
+    registry.repository().push_manifest(TAG, planted)
+    push_attachment(registry.repository(), IMAGE, KIND, b"bundle")
+    assert list(fetch_attachments(registry.repository(), IMAGE, KIND)) == [b"bundle"]
 
 
 @pytest.mark.parametrize("listed", [b"{}", b'{"manifests": [1]}', b'{"manifests": {}}', b"[]"])

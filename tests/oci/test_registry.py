@@ -219,13 +219,25 @@ def test_a_manifest_that_is_not_a_json_object_or_has_duplicate_keys_is_refused(d
 
 def test_a_manifest_that_could_be_read_as_an_image_or_an_index_is_refused() -> None:
     """The media type is in a header, so a registry could report different types to reviewers and users."""
-    for said in (
-        b'{"manifests": [], "layers": []}',
-        b'{"layers": [], "fsLayers": []}',
-        b'{"mediaType": "another", "manifests": []}',
-    ):
+    for said in b'{"manifests": [], "layers": []}', b'{"layers": [], "fsLayers": []}':
         with refuses("image.malformed", match="could be read either as"):
             FetchedManifest(data=said, media_type=INDEX).read()
+
+
+@pytest.mark.parametrize(
+    ("data", "media_type"),
+    [
+        (b'{"mediaType": "another", "manifests": []}', INDEX),
+        (b'{"manifests": []}', "application/vnd.docker.distribution.manifest.list.v2+json"),
+        (b'{"layers": []}', "application/vnd.docker.distribution.manifest.v2+json"),
+        (b'{"layers": []}', INDEX),
+    ],
+)
+def test_a_manifest_whose_bytes_do_not_have_the_reported_type_is_refused(
+    data: bytes, media_type: str
+) -> None:
+    with refuses("image.malformed", match="has another type"):
+        FetchedManifest(data=data, media_type=media_type).read()
 
 
 @pytest.mark.parametrize(
