@@ -241,7 +241,7 @@ def test_an_overflowing_json_number_does_not_prevent_removing_a_signature(
     assert registry.repository().find_manifest(f"{TAG}.sig") is None
 
 
-def test_an_unreadable_entry_in_the_fallback_list_does_not_prevent_an_attachment(
+def test_a_strangers_invalid_text_in_the_fallback_list_does_not_prevent_an_attachment(
     registry: FakeRegistry,
 ) -> None:
     planted = build_manifest(INDEX, manifests=[{"digest": IMAGE, "annotations": {"a": "\ud800"}}])
