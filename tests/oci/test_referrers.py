@@ -241,6 +241,21 @@ def test_an_overflowing_json_number_does_not_prevent_removing_a_signature(
     assert registry.repository().find_manifest(f"{TAG}.sig") is None
 
 
+def test_a_deeply_nested_entry_is_dropped_when_a_signature_is_removed(
+    registry: FakeRegistry, record: AttachmentRecord
+) -> None:
+    """Near Python's recursion limit, an entry that can be written alone would be too deep for its list."""
+    record.begin()
+    ours = {"digest": IMAGE, "annotations": {"ours": "a"}}
+    theirs = {"digest": IMAGE, "annotations": {"theirs": "b"}}
+    nested = {"digest": IMAGE, "more": json.loads("[" * 100 + "]" * 100)}
+    planted = build_manifest(MANIFEST, layers=[ours, theirs, nested])
+    registry.repository().push_manifest(f"{TAG}.sig", planted)
+
+    remove_marked(registry.repository(), IMAGE, {"ours": "a"}, record)
+    assert registry.repository().fetch_manifest(f"{TAG}.sig").read()["layers"] == [theirs]
+
+
 def test_a_strangers_invalid_text_in_the_fallback_list_does_not_prevent_an_attachment(
     registry: FakeRegistry,
 ) -> None:
