@@ -169,18 +169,36 @@ def test_an_attached_index_cannot_get_another_release_deleted(
     assert ("widget", other.digest) in harbor.manifests
 
 
-@pytest.mark.parametrize("tag", [TAG, TAG.removesuffix(".sig")])
-def test_a_tagged_index_is_overwritten_and_its_forged_entry_survives(
-    harbor: FakeRegistry, tag: str, record: AttachmentRecord
-) -> None:
+def push_forged_index(harbor: FakeRegistry, tag: str, other: FetchedManifest) -> FetchedManifest:
+    """Tag an index whose only entry claims that another release has our marker."""
     harbor.signed_only = ""
-    other = place_other_release(harbor)
     trap = build_manifest(INDEX, manifests=[descriptor_of(other.data, MANIFEST) | {"annotations": OURS}])
     harbor.repository().push_manifest(tag, trap)
+    return trap
+
+
+def test_a_fallback_index_is_overwritten_and_its_forged_entry_survives(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
+    tag = TAG.removesuffix(".sig")
+    other = place_other_release(harbor)
+    trap = push_forged_index(harbor, tag, other)
 
     remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert harbor.manifests["widget", tag] != trap
+    assert ("widget", other.digest) in harbor.manifests
+
+
+def test_an_index_that_had_the_signature_tag_is_reported_and_its_forged_entry_survives(
+    harbor: FakeRegistry, record: AttachmentRecord
+) -> None:
+    other = place_other_release(harbor)
+    trap = push_forged_index(harbor, TAG, other)
+
+    with refuses("image.not_deleted", match="other content"):
+        remove_marked(harbor.repository(), IMAGE, OURS, record)
+    assert harbor.manifests["widget", TAG] != trap
     assert ("widget", other.digest) in harbor.manifests
 
 
@@ -305,6 +323,23 @@ def test_former_signature_lists_are_deleted_while_the_api_is_broken(
     remove_marked(harbor.repository(), IMAGE, OURS, record)
 
     assert signers(harbor) == [THEIRS]
+
+
+@pytest.mark.parametrize("value", [b"1e999", b"[" * 100 + b"]" * 100], ids=["overflowing", "deeply nested"])
+def test_a_former_list_without_a_well_formed_entry_is_deleted_while_the_api_is_broken(
+    harbor: FakeRegistry, record: AttachmentRecord, value: bytes
+) -> None:
+    record.begin()
+    harbor.lists_referrers = False
+    repository = harbor.repository()
+    add_signature(repository, IMAGE, SIMPLE_SIGNING, b"payload", OURS, record=record)
+    data = harbor.manifests["widget", TAG].data.replace(b'"layers":[{', b'"layers":[{"more":' + value + b",")
+    repository.push_manifest(TAG, FetchedManifest(data=data, media_type=MANIFEST))
+    add_signature(repository, IMAGE, SIMPLE_SIGNING, b"payload", OURS, record=record)
+
+    remove_marked(repository, IMAGE, OURS, record)
+
+    assert signers(harbor) == []
 
 
 def test_nothing_is_deleted_during_an_outage_of_the_api(
