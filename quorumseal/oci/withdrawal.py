@@ -13,7 +13,8 @@ as a referrer, whoever wrote it, and counts it as a signature until it is delete
 Harbor deletes an index's entries and a manifest's referrers along with it, and someone with push access can
 put other releases' content among them. A withdrawal therefore deletes only manifests that have neither.
 
-Someone with push access can attach a copy of a signature without the marker. No withdrawal can prevent that.
+Someone with push access can attach a copy of a signature without the marker, or store one in a manifest that
+nothing lists. No withdrawal can prevent that.
 """
 
 import json
