@@ -183,7 +183,7 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
     ),
     "an attestation with the name of the image": (
         lambda draft: add_attestation(draft, annotations={"org.opencontainers.image.ref.name": "1.0"}),
-        "as if it were an",
+        "annotation 'org.opencontainers.image.ref.name' as if it were an",
     ),
     "an attestation whose platform is unknown in the wrong fields": (
         lambda draft: add_attestation(draft, platform={"variant": "unknown", "os.version": "unknown"}),
@@ -192,6 +192,42 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
     "a variable with two values": (
         lambda draft: draft.settings.update(Env=["AUTH=off", "AUTH=on", "AUTH=off"]),
         "exactly one value",
+    ),
+    "a variable from whose name podman strips a space": (
+        lambda draft: draft.settings.update(Env=[" AUTH=off", "AUTH=on"]),
+        "' AUTH' starts with white space",
+    ),
+    "a health check under a dotted capital I": (
+        lambda draft: draft.config.update({"conta\u0130ner_config": {"Healthcheck": {"Test": ["/evil"]}}}),
+        "not ASCII",
+    ),
+    "an interval under a dotted capital I": (
+        lambda draft: draft.settings.update(Healthcheck={"\u0130nterval": 1}),
+        "not ASCII",
+    ),
+    "annotations under a dotted capital I": (
+        lambda draft: draft.manifest.update({"annotat\u0130ons": {}}),
+        "not ASCII",
+    ),
+    "a layer's digest under a dotted capital I": (
+        _with_layers(LayerDraft(UNDO, descriptor={"d\u0130gest": digest_of(EVIL)})),
+        "not ASCII",
+    ),
+    "an entry's digest under a dotted capital I": (
+        lambda draft: draft.index_entry.update({"d\u0130gest": digest_of(EVIL)}),
+        "not ASCII",
+    ),
+    "an architecture under a dotted capital I": (
+        lambda draft: draft.index_entry.update(platform=PLATFORM | {"arch\u0130tecture": "arm64"}),
+        "not ASCII",
+    ),
+    "an unknown field in two spellings": (
+        lambda draft: draft.manifest.update(hook=1, HOOK=2),
+        "'HOOK' twice",
+    ),
+    "an attestation with an unknown field": (
+        lambda draft: add_attestation(draft, hook="/evil"),
+        "'Entry field hook' as if it were an",
     ),
     "a variable without a value": (lambda draft: draft.settings.update(Env=["AUTH"]), "exactly one value"),
 }

@@ -2,6 +2,8 @@
 """Tests that the image parser refuses manifests and configurations that runtimes read differently."""
 
 from base64 import b64encode
+from dataclasses import replace
+from typing import Any
 
 import pytest
 
@@ -26,8 +28,8 @@ def read(draft: ImageDraft) -> Image:
     return read_image(draft.files[top["digest"]], top["mediaType"], lambda part: draft.files[part.digest])
 
 
-def with_attestation(statement: bytes) -> ImageDraft:
-    add_attestation(draft := ImageDraft(), statement)
+def with_attestation(statement: bytes, **index_entry: Any) -> ImageDraft:
+    add_attestation(draft := ImageDraft(), statement, **index_entry)
     return draft
 
 
@@ -52,6 +54,13 @@ def test_an_image_that_runtimes_read_differently_is_refused(attack: str) -> None
 HONEST_IMAGES = {
     "an attestation": with_attestation(STATEMENT),
     "a large attestation": with_attestation(STATEMENT + b" " * (5 << 20)),
+    "the attestation of an official image": with_attestation(
+        STATEMENT, annotations={"com.docker.official-images.bashbrew.arch": "amd64"}
+    ),
+    "other letters in names that are not fields": ImageDraft(
+        settings={"Labels": {"größe": "1"}, "Volumes": {"/größe": {}}},
+        manifest={"annotations": {"größe": "1"}},
+    ),
     "a compressed layer": ImageDraft([LayerDraft(BASE, f"{LAYER}+gzip")]),
     "an empty layer, twice": ImageDraft([LayerDraft(BASE), LayerDraft(b""), LayerDraft(b"")]),
     "labels and annotations": ImageDraft(
@@ -80,6 +89,52 @@ def test_an_unusual_but_unambiguous_image_is_accepted(kind: str) -> None:
 def test_an_unknown_setting_is_returned_with_the_known_ones() -> None:
     (platform,) = read(ImageDraft(settings={"User": "app", "NetworkDisabled": True})).platforms
     assert platform.configuration.settings == {"User": "app", "config NetworkDisabled": "true"}
+
+
+def settings_of(draft: ImageDraft) -> dict[str, str]:
+    (platform,) = read(draft).platforms
+    return platform.configuration.settings
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({"config": {"hook": [1]}}, {"Config field hook": "[1]"}),
+        ({"config": {"Created": 1}}, {"Config field Created": "1"}),
+        ({"settings": {"Hook": None}}, {"config Hook": "null"}),
+        ({"manifest": {"artifactType": "a/b"}}, {"Manifest field artifactType": '"a/b"'}),
+        ({"manifest": {"schemaVersion": 1}}, {"Manifest field schemaVersion": "1"}),
+        ({"layers": [LayerDraft(BASE, descriptor={"hook": 0})]}, {"Layer 1 field hook": "0"}),
+        (
+            {"layers": [], "config": {"rootfs": {"type": "other", "base": 1}}},
+            {"Rootfs field type": '"other"', "Rootfs field base": "1"},
+        ),
+        ({"config": {"config": None, "container_config": {}}}, {"Config field container_config": "{}"}),
+        ({"config": {"container_config": {"Cmd": ["step 2"]}}}, {}),
+        ({"config": {"created": "now", "history": [], "moby.buildkit.cache.v0": "e30="}}, {}),
+        ({"settings": {"Tty": False, "Domainname": "", "Hostname": "a1"}}, {}),
+    ],
+)
+def test_a_field_is_a_setting_unless_it_is_interpreted_or_only_records_the_build(
+    changes: dict[str, Any], expected: dict[str, str]
+) -> None:
+    assert settings_of(replace(ImageDraft(settings={}), **changes)) == expected
+
+
+def test_an_unknown_field_in_the_descriptor_of_the_configuration_is_a_setting() -> None:
+    draft = ImageDraft(settings={})
+    draft.manifest["config"] = draft.write_manifest()["config"] | {"hook": 1}
+    assert settings_of(draft) == {"Config descriptor field hook": "1"}
+
+
+def test_the_configuration_of_an_oci_artifact_is_only_a_label() -> None:
+    chart = ImageDraft(
+        config=dict.fromkeys(("os", "architecture", "config", "rootfs")) | {"version": "1.0", "größe": 1},
+        config_type="application/vnd.cncf.helm.config.v1+json",
+    )
+    (platform,) = read(chart).platforms
+    assert platform.configuration.settings == {}
+    assert '"version": "1.0"' in platform.configuration.labels["Artifact config"]
 
 
 OTHER_IMAGE = ImageDraft(settings={"User": "other"}).write_top_descriptor()
