@@ -19,9 +19,9 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.system.files import replace_file
 from signer_agent.inspection.inventory import Inventory
 
-MAX_ENCODED_BYTES: Final = 48 << 20
+MAX_ENCODED_BYTES: Final = 128 << 20
 """The limit after decompression, which is large enough for any inventory that ``ResourceBudget`` allows."""
-_HEADER: Final = b"quorumseal inventory 11\n"
+_HEADER: Final = b"quorumseal inventory 12\n"
 """The number must change whenever a reader would now describe the same artifact differently."""
 
 
@@ -45,7 +45,8 @@ def read_inventory_bytes(data: bytes) -> Inventory:
 
 MAX_INVENTORIES: Final = 2000
 """A typical inventory takes 6 to 134 kB, and a release can have up to a thousand artifacts."""
-MAX_INVENTORY_BYTES: Final = 4 << 20
+MAX_CACHED_BYTES: Final = MAX_INVENTORIES * (4 << 20)
+"""The limit for all inventories together. That of a large layer can take tens of megabytes."""
 
 
 class InventoryCache:
@@ -75,17 +76,24 @@ class InventoryCache:
         return None
 
     def keep(self, key: str, inventory: Inventory) -> None:
-        """Cache an inventory unless it is incomplete or too large. Write errors are ignored."""
+        """Cache an inventory unless it is incomplete. Write errors are ignored."""
         if self._directory is None or inventory.incomplete:
             return
 
         data = write_inventory(inventory)
         with suppress(OSError, QuorumsealError):
             self._directory.mkdir(mode=0o700, exist_ok=True)
-            if len(data) <= MAX_INVENTORY_BYTES:
-                replace_file(str(self._directory / key), data)
+            replace_file(str(self._directory / key), data)
+            _evict(self._directory)
 
-            files = list(self._directory.iterdir())
-            if len(files) > MAX_INVENTORIES:
-                least_recently_used = min(files, key=lambda file: file.stat().st_mtime)
-                least_recently_used.unlink()
+
+def _evict(directory: Path) -> None:
+    """Delete the least recently used inventories until the others are within the limits."""
+    with os.scandir(directory) as entries:
+        newest_first = sorted(entries, key=lambda entry: entry.stat().st_mtime, reverse=True)
+
+    total_bytes = 0
+    for count, entry in enumerate(newest_first, 1):
+        total_bytes += entry.stat().st_size
+        if count > MAX_INVENTORIES or total_bytes > MAX_CACHED_BYTES:
+            Path(entry).unlink()

@@ -26,6 +26,7 @@ from signer_agent.inspection.sandbox import run_sandboxed
 from signer_agent.inspection.time_limits import cpu_seconds_to_read
 
 MAX_MEMORY_BYTES: Final = 256 << 20
+_MAX_LAYER_MEMORY_BYTES: Final = 512 << 20
 _WRITING_SECONDS: Final = 2
 _BASE_COMPARING_SECONDS: Final = 4
 _MIN_COMPARED_FILES_PER_SECOND: Final = 2_000
@@ -52,7 +53,8 @@ def read_inventory(path: str, name: str, *, until: float, sha256: str | None = N
 
 def read_layer_inventory(path: str, diff_id: str, *, until: float) -> Inventory:
     """Return the inventory of one layer of an image, after checking the layer against its diff ID."""
-    return _decode_inventory(_read_sandboxed(path, partial(_list_layer, diff_id), until))
+    read = partial(_list_layer, diff_id)
+    return _decode_inventory(_read_sandboxed(path, read, until, _MAX_LAYER_MEMORY_BYTES))
 
 
 def _decode_inventory(answer: bytes) -> Inventory:
@@ -109,14 +111,16 @@ def _extract_files(extract: _Extract, selection: FileSelection, descriptor: int,
     return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
 
 
-def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:
+def _read_sandboxed(
+    path: str, read: Callable[[int, float], bytes], until: float, memory_bytes: int = MAX_MEMORY_BYTES
+) -> bytes:
     load_decoders()
     with open_regular_file(path) as artifact:
         descriptor = artifact.fileno()
         seconds = cpu_seconds_to_read(os.fstat(descriptor).st_size)
         return run_sandboxed(
             partial(read, descriptor, seconds),
-            memory_bytes=MAX_MEMORY_BYTES,
+            memory_bytes=memory_bytes,
             cpu_seconds=ceil(seconds) + _WRITING_SECONDS,
             until=until,
             reads=descriptor,

@@ -18,6 +18,9 @@ from quorumseal.platforms.libc import pread
 MAX_FILES: Final = 100_000
 MAX_NAME_CHARS: Final = 4096
 MAX_NAMES_BYTES: Final = 12 << 20
+MAX_IMAGE_ENTRIES: Final = 300_000
+MAX_IMAGE_NAMES_BYTES: Final = 64 << 20
+"""Both limits apply to all layers of one platform together, and a single layer may use them up."""
 MAX_TEXT_BYTES: Final = 1 << 20
 MAX_TEXTS_BYTES: Final = 4 << 20
 """The limit for the retained text of all npm manifests, and separately for that of all other files.
@@ -66,10 +69,12 @@ class ResourceBudget:
     The ``spend`` methods raise ``UnreadableArtifactError`` when a limit is exceeded.
     """
 
-    def __init__(self, packed_bytes: int, seconds: float) -> None:
+    def __init__(self, packed_bytes: int, seconds: float, *, is_layer: bool = False) -> None:
         self._until = time.process_time() + seconds
-        self._files = MAX_FILES
-        self._name_bytes = MAX_NAMES_BYTES
+        self._max_files = MAX_IMAGE_ENTRIES if is_layer else MAX_FILES
+        self._files = self._max_files
+        self._max_name_bytes = MAX_IMAGE_NAMES_BYTES if is_layer else MAX_NAMES_BYTES
+        self._name_bytes = self._max_name_bytes
         self._text_bytes = {True: MAX_TEXTS_BYTES, False: MAX_TEXTS_BYTES}
         self._max_bytes = MAX_UNPACKED_BYTES + MAX_UNPACKED_TIMES * packed_bytes
         self._bytes = self._max_bytes
@@ -90,9 +95,13 @@ class ResourceBudget:
 
     def spend_name(self, text: str) -> None:
         """Charge a file name, link target, or similar string to the budget."""
+        reason = "the file names in the archive are too long"
+        if len(text) > MAX_NAME_CHARS:
+            raise UnreadableArtifactError(f"{reason}: one has over {MAX_NAME_CHARS:,} characters")
+
         self._name_bytes -= len(text.encode())
-        if self._name_bytes < 0 or len(text) > MAX_NAME_CHARS:
-            raise UnreadableArtifactError("the file names in the archive are too long")
+        if self._name_bytes < 0:
+            raise UnreadableArtifactError(f"{reason}: they total over {self._max_name_bytes >> 20} MiB")
 
     def has_room_for_text(self, size: int, *, is_manifest: bool) -> bool:
         """Reserve ``size`` bytes for retaining the text of a file, and return whether they were available."""
@@ -105,7 +114,7 @@ class ResourceBudget:
         """Charge one file, link, or directory to the budget."""
         self._files -= 1
         if self._files < 0:
-            raise UnreadableArtifactError(f"the archive has more than {MAX_FILES} files")
+            raise UnreadableArtifactError(f"the archive has more than {self._max_files:,} files")
 
 
 def read_part(descriptor: int, start: int, size: int) -> Iterator[bytes]:

@@ -14,7 +14,7 @@ import hashlib
 import os
 import re
 from collections.abc import Callable, Iterator
-from typing import Final
+from typing import Final, NoReturn
 
 from quorumseal.frozen import replace
 from quorumseal.platforms.libc import pread
@@ -28,20 +28,22 @@ from signer_agent.inspection.formats.decompression import (
     read_part,
     unpack,
 )
-from signer_agent.inspection.formats.file_collector import FileCollector, FileSelection
+from signer_agent.inspection.formats.file_collector import FileCollector, FileSelection, decode_name
 from signer_agent.inspection.formats.installed_names import is_misleading
 from signer_agent.inspection.formats.tar_archive import BLOCK, TEXT_NAME, TarEntry, add_entry, read_entries
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 
 WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
-_PLAIN_ATTRIBUTE: Final = re.compile(rb"SCHILY\.xattr\.(?:security\..*|user\.pax\.flags)", re.DOTALL)
-"""Other attributes could be instructions to the file system, such as ``trusted.overlay.redirect``."""
+_PLAIN_ATTRIBUTE: Final = re.compile(
+    rb"SCHILY\.xattr\.(?:security\.|user\.(?!overlay\.|fuseoverlayfs\.|containers\.|rootlesscontainers))"
+)
+"""Other attributes could be instructions to an overlay file system, such as ``user.overlay.redirect``."""
 _MAX_OWNER_ID: Final = 2**32 - 2
 """Linux truncates or ignores a larger ID, so a file with such an owner could belong to root."""
 _MAX_DEVICE_MAJOR: Final = 2**12 - 1
 _MAX_DEVICE_MINOR: Final = 2**20 - 1
-_REMEDY: Final = "an image from a standard builder"
+_PLAIN_LAYERS: Final = "plain gzip or zstd layers"
 
 
 def read_layer(descriptor: int, diff_id: str, seconds: float) -> Inventory:
@@ -59,14 +61,14 @@ def read_layer(descriptor: int, diff_id: str, seconds: float) -> Inventory:
 
 def _read_layer(descriptor: int, diff_id: str, seconds: float) -> Inventory:
     size = os.lseek(descriptor, 0, os.SEEK_END)
-    budget = ResourceBudget(size, seconds)
+    budget = ResourceBudget(size, seconds, is_layer=True)
     digest = hashlib.sha256()
     stream = BoundedStream(_unpack_layer(descriptor, size, budget, digest.update))
 
     # Podman would decompress the layer a second time if it still looked compressed.
     head = stream.peek(BLOCK)
     if find_compression(head) or not TEXT_NAME.fullmatch(head[:100]):
-        raise AmbiguousArchiveError("a layer is not a tar archive", remedy=_REMEDY)
+        raise AmbiguousArchiveError("a layer is not a tar archive", remedy=_PLAIN_LAYERS)
 
     collector = FileCollector(ArchiveFormat.IMAGE, "", budget, FileSelection())
     implied = set[str]()
@@ -80,7 +82,7 @@ def _read_layer(descriptor: int, diff_id: str, seconds: float) -> Inventory:
 
     # A runtime that already has a layer with this diff ID uses that layer, and never downloads this one.
     if diff_id != f"sha256:{digest.hexdigest()}":
-        raise AmbiguousArchiveError("a layer does not match its diff ID", remedy=_REMEDY)
+        raise AmbiguousArchiveError("a layer does not match its diff ID", remedy="a new build")
 
     return Inventory(
         format=ArchiveFormat.IMAGE,
@@ -107,7 +109,8 @@ def _unpack_layer(
     descriptor: int, size: int, budget: ResourceBudget, update_digest: Callable[[bytes], object]
 ) -> Iterator[bytes]:
     if find_compression(pread(descriptor, BLOCK, 0)) not in ("", ".gz", ".zst"):
-        raise AmbiguousArchiveError("a layer has a compression that only some runtimes read", remedy=_REMEDY)
+        reason = "a layer has a compression that only some runtimes read"
+        raise AmbiguousArchiveError(reason, remedy=_PLAIN_LAYERS)
 
     try:
         for chunk in unpack(read_part(descriptor, 0, size), budget, single_stream=True):
@@ -116,38 +119,42 @@ def _unpack_layer(
     except SeveralStreamsError:
         # Such a layer has a table of contents, which some runtimes believe instead of the tar archive.
         reason = "a layer has several compressed streams, as in eStargz and zstd:chunked"
-        raise AmbiguousArchiveError(reason, remedy="plain gzip or zstd layers") from None
+        raise AmbiguousArchiveError(reason, remedy=_PLAIN_LAYERS) from None
 
 
-def _check_unambiguous(is_unambiguous: object, name: bytes | str) -> None:
-    if not is_unambiguous:
-        reason = "a layer has an entry that container runtimes may unpack differently"
-        raise AmbiguousArchiveError(reason, name, remedy=_REMEDY)
+def refuse_entry(kind: str, *names: bytes | str) -> NoReturn:
+    """Refuse a layer because of an entry. ``kind`` is a noun phrase, and ``names`` identify the entry."""
+    reason = f"a layer has {kind}, on which container runtimes disagree"
+    raise AmbiguousArchiveError(reason, *names, remedy="an image without it")
 
 
 def _check_entry(entry: TarEntry, name: str, collector: FileCollector) -> None:
     """Refuse an entry that is ambiguous by itself, or because of the earlier entries."""
-    _check_unambiguous(not collector.outside and not is_misleading(name), entry.name)
-    _check_unambiguous(name or entry.is_directory, entry.name)
-    _check_unambiguous(name not in collector.files, name)
-    _check_unambiguous(max(map(int, entry.owner[:2])) <= _MAX_OWNER_ID, name)
+    if collector.outside or not (name or entry.is_directory):
+        refuse_entry("a path that is not below the root directory", entry.name)
+    if is_misleading(name):
+        refuse_entry("a name with invisible characters", entry.name)
+    if name in collector.files:
+        refuse_entry("a second entry for one path", name)
+    if max(map(int, entry.owner[:2])) > _MAX_OWNER_ID:
+        refuse_entry("a user or group ID that is too large", name)
 
-    # Only some runtimes let an upper layer remove an attribute from a directory.
-    _check_unambiguous(entry.is_file or entry.is_hard_link or not entry.attributes, name)
-    _check_unambiguous(all(map(_PLAIN_ATTRIBUTE.fullmatch, entry.attributes)), name)
+    for key in entry.attributes:
+        # Only some runtimes let an upper layer remove an attribute from a directory.
+        is_on_file = entry.is_file or entry.is_hard_link
+        if not is_on_file or not _PLAIN_ATTRIBUTE.match(key):
+            refuse_entry("an extended attribute", name, key.removeprefix(b"SCHILY.xattr."))
 
     # Linux truncates larger device numbers. To overlayfs, the character device 0:0 is a whiteout, and no
     # other character device has the major number 0.
     major, minor = entry.device
-    _check_unambiguous(major <= _MAX_DEVICE_MAJOR and minor <= _MAX_DEVICE_MINOR, name)
-    _check_unambiguous(major or not entry.is_character_device, name)
+    if major > _MAX_DEVICE_MAJOR or minor > _MAX_DEVICE_MINOR or (entry.is_character_device and not major):
+        refuse_entry("an invalid device number", name)
 
-    # Only an empty file can be a whiteout, and nothing can be inside one or be a hard link to one.
     parent, _, base = name.rpartition("/")
-    _check_unambiguous(not _has_whiteout(parent), name)
-    _check_unambiguous(not base.startswith(WHITEOUT) or (entry.is_file and not entry.size), name)
-    if entry.is_hard_link:
-        _check_unambiguous(not _has_whiteout(collector.read_name(entry.link)), name)
+    is_empty_file = entry.is_file and not entry.size
+    if _has_whiteout(parent) or (base.startswith(WHITEOUT) and not is_empty_file):
+        refuse_entry("a whiteout that is not an empty file", name)
 
 
 def _has_whiteout(path: str) -> bool:
@@ -172,6 +179,12 @@ def _add_entry(stream: BoundedStream, collector: FileCollector, entry: TarEntry,
 
     if entry.is_directory:
         collector.add_directory(name, mode)
+    elif entry.is_hard_link:
+        # The inventory does not keep the target, so it is not charged. pnpm has such a link for every file.
+        target = collector.normalize_name(decode_name(entry.link))
+        if _has_whiteout(target):
+            refuse_entry("a hard link to a whiteout", name)
+        collector.add_hard_link(name, target, mode=mode)
     else:
         add_entry(stream, collector, entry, name, mode, "")
 
@@ -183,19 +196,23 @@ def _check_whiteouts(collector: FileCollector, implied: set[str]) -> None:
         if not base.startswith(WHITEOUT):
             continue
 
-        _check_unambiguous(parent not in implied, name)  # Only some runtimes would create the directory.
+        if parent in implied:  # Only some runtimes would create the directory.
+            refuse_entry("a whiteout in a directory that it omits", name)
         if base == OPAQUE:
-            _check_unambiguous(parent, name)  # overlayfs ignores an opaque whiteout at the root.
+            if not parent:  # overlayfs ignores it there.
+                refuse_entry("an opaque whiteout in the root directory", name)
             continue
 
         deleted = base.removeprefix(WHITEOUT)
-        _check_unambiguous(deleted not in ("", ".", "..") and not deleted.startswith(WHITEOUT), name)
+        if deleted in ("", ".", "..") or deleted.startswith(WHITEOUT):
+            refuse_entry("a whiteout of an invalid name", name)
         path = parent + slash + deleted
-        is_also_added = path in collector.files or path in collector.directories or path in implied
-        _check_unambiguous(not is_also_added, name)
+        if path in collector.files or path in collector.directories or path in implied:
+            refuse_entry("a whiteout of a path that it also adds", name)
 
     # An opaque whiteout can delete the new files in a directory that has no entry of its own.
     for name in implied:
         parent = name
         while parent := parent.rpartition("/")[0]:
-            _check_unambiguous(f"{parent}/{OPAQUE}" not in collector.files, name)
+            if f"{parent}/{OPAQUE}" in collector.files:
+                refuse_entry("an opaque whiteout above a directory that it omits", name)

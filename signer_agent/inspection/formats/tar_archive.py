@@ -26,6 +26,7 @@ from signer_agent.inspection.formats.decompression import (
     UnreadableArtifactError,
 )
 from signer_agent.inspection.formats.file_collector import FileCollector, decode_name
+from signer_agent.inspection.inventory import DEVICE
 
 BLOCK: Final = 512
 CONTROL_DIRECTORY: Final = "DEBIAN"
@@ -41,7 +42,7 @@ _HARD_LINK = b"1"
 _SYMBOLIC_LINK = b"2"
 _DIRECTORY = b"5"
 _CHARACTER_DEVICE = b"3"
-_DEVICES: Final = {_CHARACTER_DEVICE: "a device", b"4": "a device", b"6": "a pipe"}
+_DEVICES: Final = {_CHARACTER_DEVICE: DEVICE, b"4": DEVICE, b"6": "a pipe"}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
 _PAX = b"x"
 _PAX_FOR_ALL = b"g"
@@ -69,6 +70,11 @@ _RECORD: Final = re.compile(
 _CAPABILITY: Final = b"SCHILY.xattr.security.capability"
 _ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
 """Matches extended attributes and file flags, except the metadata that macOS attaches to most files."""
+_COPY_UP_MARKS: Final = (
+    (b"SCHILY.xattr.user.overlay.origin", b""),
+    (b"SCHILY.xattr.user.overlay.impure", b"y"),
+)
+"""Rootless Buildah before 1.35 leaves these attributes in layers. They affect only inode numbers."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
 _MAX_NAMED_ENTRIES: Final = 10
@@ -278,7 +284,9 @@ def read_entries(stream: BoundedStream, *, in_layer: bool = False) -> Iterator[T
         # Only a GNU long name and a GNU long link target may be combined.
         if kinds and kinds + header.kind not in (b"LK", b"KL"):
             raise AmbiguousArchiveError("the archive has several extended headers for one file")
-        parsed = _read_extended(header.kind, _read_padded(stream, header.size))
+        parsed = _read_extended(header.kind, _read_padded(stream, header.size, in_layer=in_layer))
+        if in_layer:
+            parsed = dict(record for record in parsed.items() if record not in _COPY_UP_MARKS)
         if header.kind == _PAX_FOR_ALL:
             # git archive stores the commit ID in this comment. A container runtime sees an entry here.
             _check_unambiguous(not in_layer and parsed.keys() == {b"comment"})
@@ -381,7 +389,7 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
     )
 
 
-def _read_padded(stream: BoundedStream, size: int) -> bytes:
+def _read_padded(stream: BoundedStream, size: int, *, in_layer: bool) -> bytes:
     if size > _MAX_HEADER_BYTES:
         raise UnreadableArtifactError("the archive has an extended header that is too large")
 
@@ -391,7 +399,10 @@ def _read_padded(stream: BoundedStream, size: int) -> bytes:
         raise UnreadableArtifactError("the archive is truncated")
 
     _check_unambiguous(size and not any(data[size:]))  # Python would parse the padding as additional records.
-    _check_unambiguous(not any(is_tar(data[at : at + BLOCK]) for at in range(0, size, BLOCK)))
+
+    # A layer can have so many hashes in its names that one of them passes the lenient test by chance.
+    is_header = _has_checksum if in_layer else is_tar
+    _check_unambiguous(not any(is_header(data[at : at + BLOCK]) for at in range(0, size, BLOCK)))
     return data[:size]
 
 
@@ -414,7 +425,7 @@ def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
 
         record = data[length.end() : position]
         key, _, value = record[:-1].partition(b"=")
-        _check_unambiguous(_RECORD.fullmatch(record) and key not in parsed)
+        _check_unambiguous(_RECORD.fullmatch(record) and key not in parsed, key)
         parsed[key] = value
 
     # Older versions of uv stop at a newline in a value, and then use the names in the basic header.

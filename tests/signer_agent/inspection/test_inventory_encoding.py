@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """An inventory can be kept; what was not written by this program is refused."""
 
+import os
 import zlib
+from pathlib import Path
 
 import pytest
 
 from quorumseal.frozen import replace
+from signer_agent.inspection.contents import inventory_storage
 from signer_agent.inspection.contents.inventory_storage import (
     MAX_ENCODED_BYTES,
     read_inventory_bytes,
@@ -32,7 +35,7 @@ def _changed(old: bytes, new: bytes) -> bytes:
     ("defect", "data"),
     [
         ("nothing", b""),
-        ("another form", _changed(b"inventory 11", b"inventory 7")),
+        ("another form", _changed(b"inventory 12", b"inventory 7")),
         ("cut off", write_inventory(FULL)[:-9]),
         ("something follows the packed bytes", write_inventory(FULL) + b"x"),
         ("something follows the last file", zlib.compress(zlib.decompress(write_inventory(FULL)) + b"x")),
@@ -50,3 +53,21 @@ def _changed(old: bytes, new: bytes) -> bytes:
 def test_a_damaged_inventory_is_refused(defect: str, data: bytes) -> None:
     with pytest.raises(ValueError):  # noqa: PT011 - the next line names the defect that was read
         raise AssertionError(f"{defect}: {read_inventory_bytes(data)}")
+
+
+@pytest.mark.parametrize(
+    ("limit", "most"), [("MAX_INVENTORIES", 2), ("MAX_CACHED_BYTES", 2 * len(write_inventory(FULL)))]
+)
+def test_the_cache_evicts_the_least_recently_used_inventory_at_either_limit(
+    limit: str, most: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(inventory_storage, limit, most)
+    cache = inventory_storage.InventoryCache(str(tmp_path))
+    complete = replace(FULL, incomplete="")
+    for seconds, key in enumerate(["used", "unused"]):
+        cache.keep(key, complete)
+        os.utime(tmp_path / key, (seconds, seconds))
+
+    assert cache.find("used") == complete
+    cache.keep("new", complete)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["new", "used"]
