@@ -54,9 +54,11 @@ class ResolvedImage(Frozen):
 def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     """Resolve the image references that a requester typed to the digests that they currently point to."""
     described = describe([ImageQuery(address=address) for address in addresses])
-    for image_description in described:
-        if image_description.failure:
-            raise image_description.failure.explain()
+    for address, description in zip(addresses, described, strict=True):
+        if failure := description.failure:
+            if failure.code == "image.malformed":  # These reasons call the image "it".
+                failure = replace(failure, reason=f"The image {address} is refused: {failure.reason}")
+            raise failure.explain()
 
     return tuple(
         ResolvedImage(requested=images_in(description.artifacts)[0], described=description)
@@ -162,7 +164,7 @@ def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other
             details = address, error.reason, error.next_step
             yield warning(missing, "An image was not checked", details)
         else:
-            message = "The image matches the request, but comes from a registry that the requester chose"
+            message = "The image in the registry matches the request, which does not show how it was built"
             yield unchecked("in-registry", message, (address,))
 
 

@@ -6,6 +6,9 @@ with the platforms that have it. The review and the diff both start from ``compa
 
 A platform that has nothing to compare with would fill the diff with a whole operating system. Its files are
 only summarized, and a finding says so.
+
+An OCI artifact, such as a Helm chart, has no file system. Approvers can read it only if its layers are also
+files of the release, which are compared and counted like any other file.
 """
 
 from collections import defaultdict
@@ -17,21 +20,23 @@ from quorumseal.record.finding_types import (
     FILES,
     IMAGE_NOT_INSPECTED,
     NOT_INSPECTED,
+    OCI_ARTIFACT,
     Finding,
     critical,
-    unchecked,
+    fact,
     warning,
 )
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changed_files import FileChange, ReleaseComparer, list_changes
 from signer_agent.inspection.contents.file_counts import FileCounts
-from signer_agent.inspection.contents.image_file_system import MAX_IMAGE_ENTRIES, read_file_system
+from signer_agent.inspection.contents.image_file_system import read_file_system
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories
+from signer_agent.inspection.formats.decompression import MAX_IMAGE_ENTRIES
 from signer_agent.inspection.images.model import ImagePlatform, LocalImage
 from signer_agent.inspection.inspector_runner import InspectionInput
 from signer_agent.inspection.installers.controlling_files import CONTROLLING_FILE
-from signer_agent.inspection.inventory import ContainedFile, Inventory, Versions
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 from signer_agent.inspection.observations import Detail, Observation, observe
 
 MAX_CHANGES: Final = 2 * MAX_IMAGE_ENTRIES
@@ -40,6 +45,11 @@ _SUMMARIZED: Final = observe(
     Severity.UNKNOWN,
     IMAGE_NOT_INSPECTED,
     "The diff only summarizes an image's files, because there is nothing to compare them with",
+)
+_WINDOWS: Final = Inventory(
+    format=ArchiveFormat.IMAGE,
+    incomplete="the files of Windows images cannot be reviewed. Check them with other tools",
+    lacks_files=True,
 )
 
 
@@ -67,15 +77,18 @@ class ImageComparison(Frozen):
 
     findings: Sequence[Finding]
     groups: Sequence[ChangeGroup]
-    counts: FileCounts
-    """The numbers of different paths in all platforms, and the size of the largest platform."""
+    counts: FileCounts | None
+    """The numbers of different paths in all platforms, and the size of the largest platform.
+
+    This is None for an OCI artifact that consists of files of the release.
+    """
 
 
 def compare_image(
     image: LocalImage, inputs: InspectionInput, comparer: ReleaseComparer, cache: InventoryCache
 ) -> ImageComparison:
     """Read and compare every platform whose layers are available. The agent reports the others."""
-    findings = list(_report_platforms(image, inputs))
+    findings = [*_report_oci_artifacts(image, inputs), *_report_platforms(image, inputs)]
     compared = list[ComparedPlatform]()
     changes = dict[object, tuple[FileChange, list[ComparedPlatform]]]()
     paths = set[str]()
@@ -111,7 +124,10 @@ def compare_image(
 
     groups = _group_changes(image, list(changes.values()))
     findings += _merge_observations(image, compared)
-    if image.platforms and len(sizes) == len(image.platforms):
+    to_count = [platform for platform in image.platforms if not _find_release_files(platform, inputs)]
+    if image.platforms and not to_count:
+        counts = None
+    elif to_count and len(sizes) == len(to_count):
         are_all_compared = all(platform.old for platform in compared)
         counts = _count(groups, len(paths), sizes, is_compared=are_all_compared)
     else:
@@ -119,11 +135,34 @@ def compare_image(
     return ImageComparison(findings=findings, groups=groups, counts=counts)
 
 
+def _report_oci_artifacts(image: LocalImage, inputs: InspectionInput) -> Iterator[Finding]:
+    """Say which files of the release an OCI artifact consists of, or warn that nobody can read it."""
+    for platform in image.platforms:
+        if platform.layers is not None:
+            continue
+
+        place = image.name_platforms([platform.name])
+        if names := _find_release_files(platform, inputs):
+            message = "An OCI artifact consists of files of this release"
+            yield fact(OCI_ARTIFACT, message, [f"{place}: {name}" for name in names])
+        else:
+            message = (
+                "The diff cannot show an OCI artifact, such as a Helm chart. "
+                "Ask for a request that also has each of its layers as a file"
+            )
+            yield warning(OCI_ARTIFACT, message, [place])
+
+
+def _find_release_files(platform: ImagePlatform, inputs: InspectionInput) -> list[str]:
+    """Return the name of the release file for each layer of an OCI artifact, or none unless all have one."""
+    names = {f"sha256:{file.sha256}": file.name for file in inputs.artifacts if file.uri is None}
+    if all(blob in names for blob in platform.blobs):
+        return [names[blob] for blob in platform.blobs]
+    return []
+
+
 def _report_platforms(image: LocalImage, inputs: InspectionInput) -> Iterator[Finding]:
-    """Report a new image, a new or removed platform, and an OCI artifact that is not an image."""
-    if any(platform.layers is None for platform in image.platforms):
-        message = "The contents of an OCI artifact that has no file system were not inspected"
-        yield unchecked(IMAGE_NOT_INSPECTED, message, [image.name])
+    """Report a new image, and a new or removed platform."""
     if inputs.baseline is None:
         return
 
@@ -145,6 +184,8 @@ def _read_platform(
 ) -> Inventory | None:
     if platform is None or not platform.has_local_layers:
         return None
+    if platform.name.partition("/")[0] == "windows":
+        return _WINDOWS
     return read_file_system(platform.layers or (), cache, until=comparer.until)
 
 
@@ -198,7 +239,8 @@ def _merge_observations(image: LocalImage, compared: Sequence[ComparedPlatform])
     for kind, platforms_of in kinds.items():
         details = []
         for detail, platforms in platforms_of.items():
-            place = image.name_place(platforms)
+            is_refusal = kind.severity is Severity.CRITICAL
+            place = image.name_platforms(platforms) if is_refusal else image.name_place(platforms)
             if detail:
                 details.append(detail.describe(place))
             elif place:

@@ -56,7 +56,8 @@ class ImageDiffs:
                 message = "Not included in the diff: the image is unavailable or does not match the request"
                 builder.findings.append(warning("not-shown", message, [image.name]))
             builder.findings += map(_without_listed_files, comparison.findings)
-            self._is_counted &= comparison.counts.is_compared
+            if comparison.counts:
+                self._is_counted &= comparison.counts.is_compared
             self._add_image(image, comparison.groups)
 
     def _add_image(self, image: LocalImage, groups: Sequence[ChangeGroup]) -> None:

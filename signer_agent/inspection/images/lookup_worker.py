@@ -104,7 +104,8 @@ def _describe_platform(platform: Platform) -> ImagePlatform:
     name = platform.name or "any-platform"
     if configuration.diff_ids is None:
         # Under the same name, an artifact whose files are not read could replace an image without a warning.
-        return ImagePlatform(name=f"{name}//artifact", settings=tuple(settings))
+        blobs = tuple(layer.digest for layer in platform.layers)
+        return ImagePlatform(name=f"{name}//artifact", settings=tuple(settings), blobs=blobs)
 
     pairs = zip(platform.layers, configuration.diff_ids, strict=True)
     layers = tuple(Layer(digest=layer.digest, size=layer.size, diff_id=diff_id) for layer, diff_id in pairs)

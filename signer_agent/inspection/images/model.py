@@ -34,6 +34,8 @@ class ImagePlatform(JsonObject):
     settings: tuple[Setting, ...]
     layers: tuple[Layer, ...] | None = None
     """The layers from the lowest to the highest, or None for an OCI artifact that has no file system."""
+    blobs: tuple[Digest, ...] = ()
+    """The digests of such an artifact's layers, such as the archive of a Helm chart."""
 
     @property
     def has_local_layers(self) -> bool:
@@ -59,9 +61,13 @@ class LocalImage(JsonObject):
         """Return the platform of the same name in the baseline."""
         return next((old for old in self.earlier_platforms or () if old.name == platform.name), None)
 
+    def name_platforms(self, platforms: Collection[str]) -> str:
+        """Return the name of the image, followed by those of these platforms unless it has no others."""
+        if len(platforms) < len(self.platforms):
+            return f"{self.name}/{','.join(platforms)}"
+        return self.name
+
     def name_place(self, platforms: Collection[str]) -> str:
         """Say where a change is that these platforms have. The result is empty if it is everywhere."""
-        parts = [] if self.is_alone else [self.name]
-        if len(platforms) < len(self.platforms):
-            parts.append(",".join(platforms))
-        return "/".join(parts)
+        place = self.name_platforms(platforms)
+        return place.removeprefix(self.name).removeprefix("/") if self.is_alone else place

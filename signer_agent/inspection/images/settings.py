@@ -14,13 +14,21 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.record.finding_types import CHANGED_LABELS, CHANGED_SETTINGS, Finding, fact, warning
+from quorumseal.record.finding_types import (
+    CHANGED_LABELS,
+    CHANGED_SETTINGS,
+    MAX_DETAILS,
+    Finding,
+    fact,
+    warning,
+)
 from signer_agent.inspection.images.model import ImagePlatform, LocalImage
 
 _VERSION_VARIABLE: Final = re.compile(
     r"Env (?:\w+_)?(?:VERSION|RELEASE|SHA\d*|COMMIT|REVISION|DATE)", re.ASCII
 )
 _PLAIN_WORD: Final = re.compile(r"[\w.+:~-]+", re.ASCII)
+_MAX_LABEL_CHARS: Final = 110
 
 
 class SettingChange(Frozen):
@@ -93,10 +101,24 @@ def report_settings(changes: Sequence[SettingChange], *, is_first: bool) -> Iter
         yield fact(CHANGED_LABELS, message, others)
 
 
-def list_values(changes: Iterable[SettingChange]) -> dict[str, list[tuple[str, str]]]:
-    """Return the lines that a screen shows in place of those findings' names, by the finding's code."""
+def list_values(changes: Sequence[SettingChange]) -> dict[str, list[tuple[str, str]]]:
+    """Return the lines that a screen shows in place of those findings' names, by the finding's code.
+
+    A change that causes a warning is complete. The others would let a requester fill the screen without any
+    warning, so there are only as many as a screen would name, and they are shortened.
+    """
+    controlling = [change for change in changes if change.is_warning]
+    others = [change for change in changes if not change.is_warning]
+
     values = defaultdict[str, list[tuple[str, str]]](list)
-    for change in changes:
-        code = CHANGED_SETTINGS if change.is_warning else CHANGED_LABELS
-        values[code] += change.lines
+    for change in controlling:
+        values[CHANGED_SETTINGS] += change.lines
+    for change in others[:MAX_DETAILS]:
+        values[CHANGED_LABELS] += [(sign, _shorten(text)) for sign, text in change.lines]
     return dict(values)
+
+
+def _shorten(text: str) -> str:
+    if len(text) <= _MAX_LABEL_CHARS:
+        return text
+    return f"{text[:_MAX_LABEL_CHARS]}… (the rest is in the diff)"
