@@ -8,6 +8,7 @@ which the review still accepts the stack. If a rule is missing, the stacks conta
 import struct
 import tarfile
 from collections.abc import Sequence
+from io import BytesIO
 from random import Random
 from tempfile import TemporaryFile
 from typing import Final
@@ -26,7 +27,7 @@ _KINDS: Final = {
     "directory": 6,
     "symbolic link": 3,
     "hard link": 3,
-    "device": 2,
+    "device": 4,
     "whiteout": 5,
     "opaque whiteout": 3,
 }
@@ -45,9 +46,28 @@ _ATTRIBUTES: Final = (
     *(("security.capability", value) for value in _CAPABILITIES * 3),
     ("user.pax.flags", "m"),
     ("user.other", "1"),
+    ("user.Librepo.checksum.mtime", "1700000000"),
+    ("user.xdg.origin.url", "https://acme.example/tool"),
+    # Rootless Buildah leaves these two marks.
+    *(("user.overlay.origin", ""), ("user.overlay.impure", "y")) * 2,
+    # These names only resemble instructions to an overlay file system.
+    ("user.Overlay.whiteout", "y"),
+    ("user.overlayfs.opaque", "y"),
+    ("user.user.overlay.whiteout", "y"),
+    # An overlay file system or a runtime reads these attributes.
     ("trusted.overlay.opaque", "y"),
+    ("user.overlay.opaque", "y"),
+    ("user.overlay.opaque", "x"),
+    ("user.overlay.whiteout", "y"),
+    ("user.overlay.redirect", "/a"),
+    ("user.overlay.metacopy", "y"),
+    ("user.overlay.origin", "y"),
+    ("user.overlay.impure", "n"),
+    ("user.fuseoverlayfs.opaque", "y"),
+    ("user.containers.override_stat", "0:0:4755"),
+    ("user.rootlesscontainers", "\x08\x01\x10\x01"),
 )
-"""The review also lists other ``security`` attributes and empty values, which some runtimes discard."""
+"""The review also lists other ``security`` attributes and other empty values, which some runtimes discard."""
 
 
 def find_files(layers: Sequence[bytes]) -> dict[str, ContainedFile] | None:
@@ -65,6 +85,35 @@ def find_files(layers: Sequence[bytes]) -> dict[str, ContainedFile] | None:
         except UnreadableArtifactError:
             return None
     return files
+
+
+def list_entries(layer: bytes) -> list[tarfile.TarInfo]:
+    with tarfile.open(fileobj=BytesIO(layer)) as archive:
+        return archive.getmembers()
+
+
+def has_device(layers: Sequence[bytes]) -> bool:
+    """Return whether a layer has a character device or a block device, which only root can create."""
+    return any(entry.ischr() or entry.isblk() for layer in layers for entry in list_entries(layer))
+
+
+def has_useless_whiteout(layers: Sequence[bytes]) -> bool:
+    """Return whether an accepted stack has a whiteout of a name that the lower layers do not have."""
+    for number, layer in enumerate(layers):
+        lower = find_files(layers[:number])
+        assert lower
+        for entry in list_entries(layer):
+            parent, _, base = f"/{entry.name.removeprefix('./').lstrip('/')}".rpartition("/")
+            if base.startswith(".wh.") and base != ".wh..wh..opq":
+                deleted = f"{parent}/{base.removeprefix('.wh.')}"
+                if deleted not in lower and f"{deleted}/" not in lower:
+                    return True
+    return False
+
+
+def has_user_attribute(layers: Sequence[bytes]) -> bool:
+    keys = [key for layer in layers for entry in list_entries(layer) for key in entry.pax_headers]
+    return any(key.startswith("SCHILY.xattr.user.") for key in keys)
 
 
 def make_stack(seed: int) -> list[bytes]:
@@ -132,9 +181,9 @@ def _make_entry(chance: Random, kind: str, path: str) -> tarfile.TarInfo:
     if chance.random() < 0.4:
         entry.uid, entry.gid = chance.choices(_IDS if chance.random() < 0.97 else _HUGE_IDS, k=2)
         entry.uname = chance.choice(("", "root", "daemon"))
-    if chance.random() < 0.15:
-        key, value = chance.choice(_ATTRIBUTES)
-        entry.pax_headers = {f"SCHILY.xattr.{key}": value}
+    if chance.random() < (0.5 if kind == "file" else 0.15):
+        attributes = chance.choices(_ATTRIBUTES, k=chance.choice((1, 1, 2)))
+        entry.pax_headers = {f"SCHILY.xattr.{key}": value for key, value in attributes}
 
     if kind == "file":
         entry.size = chance.choice((0, 1, 2, 3, 512, 513))

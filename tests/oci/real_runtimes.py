@@ -2,14 +2,17 @@
 """Unpacks stacks of layers with containerd, Buildah, and umoci, and describes the resulting file systems.
 
 Each runtime is a context manager that yields a function from an image's number to its file system. The
-function raises ``CalledProcessError`` if the runtime cannot unpack the image. Only root can use them.
+function raises ``CalledProcessError`` if the runtime cannot unpack the image. Only root can use them,
+including the runtime that gives up root before it unpacks an image.
 """
 
+import ctypes
 import hashlib
 import json
 import os
 import stat
 import subprocess
+import sys
 import tarfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -21,10 +24,17 @@ from typing import Final
 from quorumseal.proofs.strict_json.values import digest_of
 from signer_agent.inspection.inventory import ContainedFile
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+from tests.oci import without_root
 
 Tree = dict[str, ContainedFile]
 Unpack = Callable[[int], Tree]
-PROGRAMS: Final = ("containerd", "ctr", "buildah", "umoci")
+PROGRAMS: Final = ("containerd", "ctr", "buildah", "umoci", *without_root.PROGRAMS)
+ROOTLESS: Final = "buildah-rootless"
+UNOPENABLE: Final = ContainedFile(size=0, digest="", mode="a listed name that cannot be opened")
+"""overlayfs lists a whiteout's name if no other layer has its directory. A shell's ``*`` then matches it."""
+IGNORED_MARKS: Final = (("user.overlay.origin", b""), ("user.overlay.impure", b"y"))
+"""Rootless Buildah leaves these attributes in layers, and the review deliberately does not list them."""
+_POLICY: Final = '{"default": [{"type": "insecureAcceptAnything"}]}'
 _TAG: Final = "org.opencontainers.image.ref.name"
 _DEVICES: Final = {stat.S_IFCHR: (3, "a device"), stat.S_IFBLK: (4, "a device"), stat.S_IFIFO: (6, "a pipe")}
 
@@ -68,13 +78,17 @@ def _find_image(layout: Path, number: int) -> tuple[str, str]:
 def read_tree(root: Path) -> Tree:
     """Describe a directory in the review's notation, without using the review's code."""
     tree = {"/": _describe(root)}
-    for parent, directories, files in os.walk(root):
-        for name in directories + files:
-            path = Path(parent, name)
+    unread = [root]  # os.walk would silently skip a directory that it cannot list.
+    while unread:
+        for path in unread.pop().iterdir():
+            name = f"/{path.relative_to(root)}"
             if not os.path.lexists(path):
-                continue  # overlayfs lists a whiteout that deletes nothing, although nobody can open it.
-            slash = "/" if stat.S_ISDIR(path.lstat().st_mode) else ""
-            tree[f"/{path.relative_to(root)}{slash}"] = _describe(path)
+                tree[name] = UNOPENABLE
+            elif stat.S_ISDIR(path.lstat().st_mode):
+                tree[f"{name}/"] = _describe(path)
+                unread.append(path)
+            else:
+                tree[name] = _describe(path)
     return tree
 
 
@@ -92,7 +106,9 @@ def _describe(path: Path) -> ContainedFile:
 
     attributes = []
     for key in sorted(os.listxattr(path, follow_symlinks=False)):
-        attributes.append((f"SCHILY.xattr.{key}".encode(), os.getxattr(path, key, follow_symlinks=False)))
+        value = os.getxattr(path, key, follow_symlinks=False)
+        if (key, value) not in IGNORED_MARKS:
+            attributes.append((f"SCHILY.xattr.{key}".encode(), value))
     if attributes:
         parts.append(f"extended attributes {hashlib.sha256(repr(attributes).encode()).hexdigest()[:32]}")
 
@@ -110,7 +126,8 @@ def _read_and_unmount(root: Path) -> Tree:
     try:
         return read_tree(root)
     finally:
-        _run("umount", root)
+        # A CalledProcessError would discard the tree, as if the runtime had refused the image.
+        assert subprocess.run(["umount", root], check=False, timeout=MAX_WAIT_SECONDS).returncode == 0
 
 
 @contextmanager
@@ -159,7 +176,7 @@ def _containerd(snapshotter: str, layout: Path, directory: Path) -> Iterator[Unp
 @contextmanager
 def _buildah(driver: str, layout: Path, directory: Path) -> Iterator[Unpack]:
     policy = directory / "policy.json"
-    policy.write_text('{"default": [{"type": "insecureAcceptAnything"}]}')
+    policy.write_text(_POLICY)
 
     def unpack(number: int) -> Tree:
         # Buildah reads its whole store at each start, so each image gets an empty one.
@@ -173,6 +190,54 @@ def _buildah(driver: str, layout: Path, directory: Path) -> Iterator[Unpack]:
             return _read_and_unmount(root) if driver == "overlay" else read_tree(root)
 
     yield unpack
+
+
+@contextmanager
+def _rootless_buildah(layout: Path, directory: Path) -> Iterator[Unpack]:
+    def unpack(number: int) -> Tree:
+        source = f"oci:{without_root.SHARED}:{number}"
+        # The mount exists only in the shell's namespaces, so the shell waits until its input is closed.
+        script = f"""
+            echo '{_POLICY}' >policy.json
+            export STORAGE_DRIVER=overlay
+            container=$(buildah from --quiet --signature-policy=policy.json {source})
+            buildah unshare --mount "ROOT=$container" sh -c 'echo $$ $(stat -f -c %T $ROOT) $ROOT; cat'"""
+        pipe = subprocess.PIPE
+        with TemporaryDirectory(dir=directory) as home:
+            command = without_root.command_without_root(script, home=Path(home), shared=layout)
+            with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as shell:
+                assert shell.stdout
+                mounted = shell.stdout.readline()
+                if not mounted:
+                    _, errors = shell.communicate(timeout=MAX_WAIT_SECONDS)
+                    raise subprocess.CalledProcessError(shell.returncode, command, stderr=errors)
+
+                process_id, file_system, root = mounted.split()
+                assert file_system == "overlayfs", "Buildah did not use the kernel's overlayfs."
+                return _read_tree_of_process(process_id, root)
+
+    yield unpack
+
+
+def _read_tree_of_process(process_id: str, root: str) -> Tree:
+    """Describe a directory with the owners and the capabilities that another user namespace sees."""
+    # A process that has threads cannot enter a user namespace, and no process can return from one.
+    command = [sys.executable, "-m", __name__, process_id, root]
+    project = Path(__file__).parents[2]
+    ended = subprocess.run(command, cwd=project, capture_output=True, check=False, timeout=MAX_WAIT_SECONDS)
+    assert ended.returncode == 0, ended.stderr.decode()
+    return {path: ContainedFile(**fields) for path, fields in json.loads(ended.stdout).items()}
+
+
+def _print_tree_of_process(process_id: str, root: str) -> None:
+    os.chdir(f"/proc/{process_id}/root{root}")
+    with Path(f"/proc/{process_id}/ns/user").open("rb") as namespace:
+        assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0  # Python 3.11 lacks os.setns.
+
+    described = {}
+    for path, file in read_tree(Path()).items():
+        described[path] = {"size": file.size, "digest": file.digest, "link": file.link, "mode": file.mode}
+    json.dump(described, sys.stdout)
 
 
 @contextmanager
@@ -190,6 +255,10 @@ RUNTIMES: Final = {
     "containerd-native": partial(_containerd, "native"),
     "buildah-overlay": partial(_buildah, "overlay"),
     "buildah-vfs": partial(_buildah, "vfs"),
+    ROOTLESS: partial(_rootless_buildah),
     "umoci": partial(_umoci),
 }
 """Each takes an OCI layout, and an empty directory with a short path for its own files."""
+
+if __name__ == "__main__":
+    _print_tree_of_process(*sys.argv[1:])
