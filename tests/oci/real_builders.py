@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds small applications into images with BuildKit, Buildah, ko, and Jib, and unpacks images with umoci.
 
-Each application has the editions 1 and 2, which differ in as many ways as its builder can express. The base
-images are made here, because the tests have no access to a public registry.
+Each application has the editions 1 and 2. Most differ in as many ways as their builder can express, and some
+differ in only one line. The base images are made here, because the tests have no access to a public registry.
 """
 
 import hashlib
+import json
 import os
 import re
+import shlex
 import shutil
 import stat
 import subprocess
@@ -17,6 +19,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+
+from tests.oci.real_runtimes import IGNORED_MARKS
+from tests.oci.without_root import SHARED, command_without_root
 
 _NAMESPACES: Final = "unshare --mount --pid --fork --kill-child --mount-proc"
 
@@ -205,6 +210,63 @@ def write_go_application(build: Build) -> None:
     run_shell(build.directory / "context", "CGO_ENABLED=0 go build -trimpath")
 
 
+def write_shell_application(build: Build) -> None:
+    """Write a build context that needs BusyBox. Its editions differ in one line, which has a greeting."""
+    dockerfile = f"""FROM {build.base}
+        {_CREATE_FILES}
+        {_CHANGE_FILES}
+        RUN echo widget:x:1000:1000::/:/bin/sh >>/etc/passwd
+        COPY main.sh /bin/
+        ENTRYPOINT ["sh", "/bin/main.sh"]
+    """
+    main = f'echo "Hello from edition {build.edition}"\n'
+    _write_files(build.directory / "context", {"Dockerfile": dockerfile, "main.sh": main})
+
+
+_PNPM: Final = "pnpm@10.34.10"
+_PNPM_DEPENDENCIES: Final = {
+    "@emotion/react": "11.14.0",
+    "@emotion/styled": "11.14.0",
+    "@mui/icons-material": "5.16.7",
+    "@mui/material": "5.16.7",
+    "next": "14.2.35",
+    "react": "18.3.1",
+    "react-dom": "18.3.1",
+}
+
+
+def write_pnpm_application(build: Build) -> None:
+    """Write a build context that needs Node.js. Its editions differ in one line, which has a greeting.
+
+    One layer gets both ``node_modules`` and pnpm's store, as it does from a plain ``RUN pnpm install``. Only
+    the download happens before the build, because a container lacks this computer's network settings.
+    """
+    dockerfile = f"""FROM {build.base}
+        COPY tools/node_modules/pnpm /opt/pnpm
+        WORKDIR /app
+        COPY package.json pnpm-lock.yaml ./
+        RUN --mount=source=store.tar,target=/tmp/store.tar \\
+            mkdir -p /root/.local/share/pnpm && tar xf /tmp/store.tar -C /root/.local/share/pnpm \\
+         && HOME=/root node /opt/pnpm/bin/pnpm.cjs install --offline --frozen-lockfile --ignore-scripts
+        COPY src src
+        RUN node src/main.js
+        ENTRYPOINT ["node", "src/main.js"]
+    """
+    package = json.dumps({"name": "widget", "private": True, "dependencies": _PNPM_DEPENDENCIES})
+    main = f'require("@mui/icons-material/Add");\nconsole.log("Hello from edition {build.edition}");\n'
+    files = {"Dockerfile": dockerfile, "package.json": package, "src/main.js": main}
+    _write_files(build.directory / "context", files)
+
+    script = f"""npm install --prefix context/tools --ignore-scripts --no-audit {_PNPM}
+        mkdir download
+        cp context/package.json download
+        cd download
+        ../context/tools/node_modules/.bin/pnpm install --ignore-scripts --store-dir store --cache-dir cache
+        cp pnpm-lock.yaml ../context
+        tar cf ../context/store.tar --exclude=store/v10/projects store"""
+    run_shell(build.directory, script)
+
+
 def _go_sources(edition: int) -> dict[str, str]:
     main = f"package main\n\nfunc main() {{ println({edition}) }}\n"
     return {"go.mod": "module acme.example/widget\n\ngo 1.22\n", "main.go": main}
@@ -245,6 +307,24 @@ def buildah(write_application: Builder, *, driver: str, image_format: str, compr
             buildah build --layers --runtime runc --network host --tls-verify=false --tag widget context
             buildah push --tls-verify=false --compression-format {compression} widget {build.image}"""
         _run_isolated(build.directory, script)
+
+    return run
+
+
+def rootless_buildah(write_application: Builder) -> Builder:
+    """Return a builder that runs Buildah as an unprivileged user, with the kernel's overlayfs."""
+
+    def run(build: Build) -> None:
+        write_application(build)
+        script = f"""cp -R {SHARED} context
+            sed -i 's/COPY --link/COPY/' context/Dockerfile  # Debian 12's Buildah lacks this option.
+            export STORAGE_DRIVER=overlay
+            buildah build --layers --runtime runc --network host --tls-verify=false --tag widget context
+            buildah push --tls-verify=false widget {build.image}"""
+        home = build.directory / "home"
+        home.mkdir()
+        command = command_without_root(script, home=home, shared=build.directory / "context")
+        run_shell(build.directory, f"{_NAMESPACES} {shlex.join(command)}")
 
     return run
 
@@ -310,5 +390,5 @@ def _describe(path: Path) -> object:
         contents = hashlib.sha256(path.read_bytes()).hexdigest()
 
     names = os.listxattr(path, follow_symlinks=False)
-    attributes = {name: os.getxattr(path, name, follow_symlinks=False) for name in names}
-    return status.st_mode, status.st_uid, status.st_gid, contents, attributes
+    attributes = {(name, os.getxattr(path, name, follow_symlinks=False)) for name in names}
+    return status.st_mode, status.st_uid, status.st_gid, contents, attributes - set(IGNORED_MARKS)
