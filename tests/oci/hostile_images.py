@@ -229,6 +229,14 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         lambda draft: add_attestation(draft, hook="/evil"),
         "'Entry field hook' as if it were an",
     ),
+    "an artifact whose configuration is an index": (
+        lambda draft: vars(draft).update(config_type=INDEX, config={"rootfs": None}),
+        "layer or configuration of the type",
+    ),
+    "a layer that is a manifest": (
+        _with_layers(LayerDraft(b"{}", MANIFEST)),
+        "layer or configuration of the type",
+    ),
     "a variable without a value": (lambda draft: draft.settings.update(Env=["AUTH"]), "exactly one value"),
 }
 """By name: how an attack changes an image, and a part of the reason for which the image is then refused."""

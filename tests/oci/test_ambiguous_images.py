@@ -14,6 +14,7 @@ from tests.oci.hostile_images import (
     ATTACKS,
     BASE,
     IN_TOTO,
+    INDEX,
     LAYER,
     NO_PLATFORM,
     STATEMENT,
@@ -151,6 +152,12 @@ def with_referring_attestation(changes: dict[str, object]) -> ImageDraft:
     attestation = ImageDraft([LayerDraft(STATEMENT, IN_TOTO)], manifest=fields | changes, files=draft.files)
     draft.siblings.append(attestation.write_top_descriptor() | {"platform": NO_PLATFORM})
     return draft
+
+
+def test_the_configuration_of_an_attestation_cannot_be_an_index() -> None:
+    config = ImageDraft().add_blob(b"{}", INDEX)
+    with pytest.raises(ImageError, match="layer or configuration of the type"):
+        read(with_referring_attestation({"config": config}))
 
 
 def test_a_buildkit_attestation_may_refer_to_an_image_in_its_index() -> None:

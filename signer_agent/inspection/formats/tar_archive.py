@@ -13,6 +13,7 @@ which are the padding and the extended headers, therefore must never be able to 
 
 import hashlib
 import re
+import stat
 import struct
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
@@ -43,6 +44,14 @@ _SYMBOLIC_LINK = b"2"
 _DIRECTORY = b"5"
 _CHARACTER_DEVICE = b"3"
 _DEVICES: Final = {_CHARACTER_DEVICE: DEVICE, b"4": DEVICE, b"6": "a pipe"}
+_TYPE_BITS = 0o170000
+_TYPE_BITS_OF: Final = {
+    _SYMBOLIC_LINK: stat.S_IFLNK,
+    _CHARACTER_DEVICE: stat.S_IFCHR,
+    b"4": stat.S_IFBLK,
+    _DIRECTORY: stat.S_IFDIR,
+    b"6": stat.S_IFIFO,
+}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
 _PAX = b"x"
 _PAX_FOR_ALL = b"g"
@@ -361,6 +370,9 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
     else:
         _check_unambiguous(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES))
         _check_unambiguous(not header.size)
+
+    # Go also takes an entry's type from its mode, so Helm would skip a file that has the mode of a directory.
+    _check_unambiguous(header.mode & _TYPE_BITS in (0, stat.S_IFREG, _TYPE_BITS_OF.get(header.kind)), name)
     if not extended:
         return header
 
