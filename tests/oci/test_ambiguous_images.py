@@ -134,7 +134,7 @@ def test_the_configuration_of_an_oci_artifact_is_only_a_label() -> None:
         config_type="application/vnd.cncf.helm.config.v1+json",
     )
     (platform,) = read(chart).platforms
-    assert platform.configuration.settings == {}
+    assert list(platform.configuration.settings) == ["Artifact type", "Layer types"]
     assert '"version": "1.0"' in platform.configuration.labels["Artifact config"]
 
 

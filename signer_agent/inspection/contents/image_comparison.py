@@ -6,9 +6,6 @@ with the platforms that have it. The review and the diff both start from ``compa
 
 A platform that has nothing to compare with would fill the diff with a whole operating system. Its files are
 only summarized, and a finding says so.
-
-An OCI artifact, such as a Helm chart, has no file system. Approvers can read it only if its layers are also
-files of the release, which are compared and counted like any other file.
 """
 
 from collections import defaultdict
@@ -20,10 +17,8 @@ from quorumseal.record.finding_types import (
     FILES,
     IMAGE_NOT_INSPECTED,
     NOT_INSPECTED,
-    OCI_ARTIFACT,
     Finding,
     critical,
-    fact,
     warning,
 )
 from quorumseal.record.severity import Severity
@@ -31,6 +26,7 @@ from signer_agent.inspection.contents.changed_files import FileChange, ReleaseCo
 from signer_agent.inspection.contents.file_counts import FileCounts
 from signer_agent.inspection.contents.image_file_system import read_file_system
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
+from signer_agent.inspection.contents.oci_artifacts import report_oci_artifact
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories
 from signer_agent.inspection.formats.decompression import MAX_IMAGE_ENTRIES
 from signer_agent.inspection.images.model import ImagePlatform, LocalImage
@@ -88,7 +84,15 @@ def compare_image(
     image: LocalImage, inputs: InspectionInput, comparer: ReleaseComparer, cache: InventoryCache
 ) -> ImageComparison:
     """Read and compare every platform whose layers are available. The agent reports the others."""
-    findings = [*_report_oci_artifacts(image, inputs), *_report_platforms(image, inputs)]
+    findings = list(_report_platforms(image, inputs))
+    to_count = list(image.platforms)
+    for platform in image.platforms:
+        if platform.layers is None:
+            finding = report_oci_artifact(image, platform, inputs, comparer, cache)
+            findings.append(finding)
+            if not finding.is_warning:  # Its contents are counted with the files of the release.
+                to_count.remove(platform)
+
     compared = list[ComparedPlatform]()
     changes = dict[object, tuple[FileChange, list[ComparedPlatform]]]()
     paths = set[str]()
@@ -124,7 +128,6 @@ def compare_image(
 
     groups = _group_changes(image, list(changes.values()))
     findings += _merge_observations(image, compared)
-    to_count = [platform for platform in image.platforms if not _find_release_files(platform, inputs)]
     if image.platforms and not to_count:
         counts = None
     elif to_count and len(sizes) == len(to_count):
@@ -133,32 +136,6 @@ def compare_image(
     else:
         counts = FileCounts(is_read=False)
     return ImageComparison(findings=findings, groups=groups, counts=counts)
-
-
-def _report_oci_artifacts(image: LocalImage, inputs: InspectionInput) -> Iterator[Finding]:
-    """Say which files of the release an OCI artifact consists of, or warn that nobody can read it."""
-    for platform in image.platforms:
-        if platform.layers is not None:
-            continue
-
-        place = image.name_platforms([platform.name])
-        if names := _find_release_files(platform, inputs):
-            message = "An OCI artifact consists of files of this release"
-            yield fact(OCI_ARTIFACT, message, [f"{place}: {name}" for name in names])
-        else:
-            message = (
-                "The diff cannot show an OCI artifact, such as a Helm chart. "
-                "Ask for a request that also has each of its layers as a file"
-            )
-            yield warning(OCI_ARTIFACT, message, [place])
-
-
-def _find_release_files(platform: ImagePlatform, inputs: InspectionInput) -> list[str]:
-    """Return the name of the release file for each layer of an OCI artifact, or none unless all have one."""
-    names = {f"sha256:{file.sha256}": file.name for file in inputs.artifacts if file.uri is None}
-    if all(blob in names for blob in platform.blobs):
-        return [names[blob] for blob in platform.blobs]
-    return []
 
 
 def _report_platforms(image: LocalImage, inputs: InspectionInput) -> Iterator[Finding]:

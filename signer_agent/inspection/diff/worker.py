@@ -15,7 +15,8 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
-from signer_agent.inspection.contents.release_comparison import make_comparer, match_artifacts, reassess
+from signer_agent.inspection.contents.release_comparison import make_comparer, reassess
+from signer_agent.inspection.contents.release_files import match_artifacts
 from signer_agent.inspection.diff.components import add_components
 from signer_agent.inspection.diff.encoding import encode_diff
 from signer_agent.inspection.diff.images import ImageDiffs

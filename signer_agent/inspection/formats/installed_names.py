@@ -101,14 +101,6 @@ def find_wheel_collisions(files: Iterable[str]) -> set[str]:
     return collisions
 
 
-def find_chart_collisions(files: Collection[str]) -> set[str]:
-    """Return the paths that a Helm chart has several times. Helm merges all top-level directories."""
-    paths = Counter(name.partition("/")[2] for name in files if "/" in name)
-    if "Chart.yaml" not in paths:
-        return set()
-    return {path for path, count in paths.items() if count > 1}
-
-
 def find_case_collisions(names: Iterable[str], deciding: Iterable[str]) -> set[str]:
     """Return the names that collide with one of the ``deciding`` names on a case-insensitive file system."""
     wanted = {_fold(name): name for name in deciding}

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.statements.sbom_files import SBOM_CHECK
 from quorumseal.terminal.formatting import count_text
-from signer_agent.inspection.contents.release_comparison import match_artifacts
+from signer_agent.inspection.contents.release_files import match_artifacts
 from signer_agent.inspection.evidence.json_reader import UnreadableEvidenceError
 from signer_agent.inspection.inspector_runner import InspectionInput, InspectionResult, LocalFile
 from signer_agent.inspection.sbom.changes import (

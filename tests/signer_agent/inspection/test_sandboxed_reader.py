@@ -346,11 +346,3 @@ def test_a_tgz_file_that_is_compressed_with_xz_is_refused() -> None:
 def test_a_file_whose_mode_has_another_type_is_refused(mode: bytes, is_refused: bool) -> None:
     inventory = read(tgz(with_field(entry("chart/guard.yaml", "a"), 100, mode + b"\0")))
     assert bool(inventory.incomplete) is is_refused
-
-
-@pytest.mark.parametrize(("first", "duplicates"), [("Chart.yaml", ("values.yaml",)), ("README", ())])
-def test_only_in_a_helm_chart_do_the_files_of_two_top_level_directories_collide(
-    first: str, duplicates: tuple[str, ...]
-) -> None:
-    inventory = read(tgz(entry(f"chart/{first}"), entry("chart/values.yaml"), entry("docs/values.yaml")))
-    assert inventory.duplicates == duplicates
