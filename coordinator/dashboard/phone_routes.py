@@ -28,6 +28,7 @@ from coordinator.services.passkey_links import link_token
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -122,6 +123,9 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         digests.add(emergency.notes.reason)
     attachments = context.attachments(digests)
 
+    is_emergency = emergency is not None or (record.is_open and record.action is Action.BREAK_GLASS)
+    skipped = record.ties.skipped if is_emergency else None
+
     return {
         "root": encode_base64(signed.roots[-1].payload),
         "policy": encode_base64(signed.policy.payload),
@@ -136,6 +140,9 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         "missing": record.missing,
         "pending_approvers": list(record.pending_approvers),
         "has_threshold_key": is_for_threshold_key(ceremony.ceremony),
+        "skipped_rebuilders": {"problem": str(skipped.problem), "names": list(skipped.names)}
+        if skipped
+        else None,
         "has_twin": _has_twin(ceremony, emergency, name, state),
     }
 

@@ -13,7 +13,14 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.record.finding_types import FILES_MISSING, Finding, arrange_findings, critical, warning
+from quorumseal.record.finding_types import (
+    BASELINE_MISSING,
+    FILES_MISSING,
+    Finding,
+    arrange_findings,
+    critical,
+    warning,
+)
 from quorumseal.terminal.status_line import STATUS_LINE
 from signer_agent.inspection.images.download import LayerDownload, download
 from signer_agent.inspection.images.lookup import ImageLookupFailure, ImageQuery
@@ -22,7 +29,7 @@ from signer_agent.review.images import ResolvedImage
 from signer_agent.review.stored_artifacts import make_room
 
 _NOT_INSPECTED: Final = "The files of an image were not inspected"
-_BASELINE_MISSING: Final = "The previous image is unavailable, so the changes to its files are unknown"
+_NO_PREVIOUS_IMAGE: Final = "The previous image is unavailable, so the changes to its files are unknown"
 
 
 class _LayerCache:
@@ -167,4 +174,4 @@ def _list_problems(image: ResolvedImage, cache: _LayerCache, *, skips_layers: bo
     failed = cache.find_failure(image.earlier.platforms)
     cause = failed[1] if failed else image.earlier.failure
     if cause:
-        yield warning("baseline-missing", _BASELINE_MISSING, [cause.reason, cause.next_step])
+        yield warning(BASELINE_MISSING, _NO_PREVIOUS_IMAGE, [cause.reason, cause.next_step])

@@ -10,7 +10,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.statements import Request
-from quorumseal.record.finding_types import Finding, critical, unchecked, warning
+from quorumseal.record.finding_types import IN_REGISTRY, Finding, critical, unchecked, warning
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, images_in
 from quorumseal.statements.notes import Unreadable
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -165,7 +165,7 @@ def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other
             yield warning(missing, "An image was not checked", details)
         else:
             message = "The image in the registry matches the request, which does not show how it was built"
-            yield unchecked("in-registry", message, (address,))
+            yield unchecked(IN_REGISTRY, message, (address,))
 
 
 def check_images(images: Sequence[ResolvedImage], reject_command: str | None) -> None:

@@ -12,7 +12,16 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
-from quorumseal.record.finding_types import FILES_MISSING, Finding, critical, unchecked, warning
+from quorumseal.record.finding_types import (
+    DOWNLOADED,
+    FILES_MISSING,
+    SAME_BYTES,
+    SOME_LOCAL,
+    Finding,
+    critical,
+    unchecked,
+    warning,
+)
 from quorumseal.record.severity import Severity
 from quorumseal.statements.image_file_split import files_in
 from quorumseal.statements.sbom_files import HOW_TO_EXEMPT, exempt_sboms_in, is_sbom, sboms_in
@@ -147,14 +156,17 @@ def findings_from_files(request: Request, files: LocalArtifacts, policy: Policy)
 
 
 def _describe_match(built: Sequence[HashedFile], files: LocalArtifacts) -> Finding:
-    if any(file.is_downloaded for file in built):
+    local = [file.artifact.name for file in built if not file.is_downloaded]
+    if not local:
         message = "The downloaded files match the request, but were not compared with a local build"
-        return unchecked("downloaded", message)
+        return unchecked(DOWNLOADED, message)
+    if len(local) < len(built):
+        return unchecked(SOME_LOCAL, "The files match the request, but only these are local copies", local)
 
     message = "The local copies of the files match the hashes in the request"
     if any(file.is_downloaded for file in files.hashed):
         message += ". The SBOM was downloaded"
-    return Finding(code="same-bytes", severity=Severity.PROVED, message=message)
+    return Finding(code=SAME_BYTES, severity=Severity.PROVED, message=message)
 
 
 def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:

@@ -2,8 +2,8 @@
 """Runs the agent as a long-lived service, and tells its owner what needs their attention.
 
 ``run_command`` implements ``quorumseal agent run``, which updates the replica and cosigns the log in a loop.
-After each update, ``auto_approval`` lets a machine signer approve releases that match its own builds, and the
-command prints what changed and what is waiting for the signer.
+After each update, ``auto_approval`` lets a machine signer decide on releases, which ``own_build`` compares
+with its builds. The command then prints what changed and what is waiting for the signer.
 
 If the policy assigns targets to the agent, the loop also runs ``signer_agent.publisher``. Background threads
 hold a key share, run the monitor, and check the hosted approval page (``page_integrity``).

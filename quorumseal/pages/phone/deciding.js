@@ -49,7 +49,7 @@ function showRequest(task) {
   const more = [folded.length && countOf(folded.length, 'more finding'), isShortened && 'Full reason', 'Files and full request']
   showScreen(`${VERBS[request.action]} ${releaseOf(task)}${request.action == 'break-glass' ? '' : '?'}`,
     subtitle(reported.until && !task.emergency ? `${requester} · open until ${formatTime(reported.until)}` : requester),
-    ...isUrgent ? context : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawEmergency(task), ...drawTargets(task),
+    ...isUrgent ? context : [], ...drawTwin(task), ...drawSkippedRebuilders(task), ...drawVerdicts(task, warnings), ...drawEmergency(task), ...drawTargets(task),
     ...reported.ratifies ? [subtitle('The coordinator reports that this request ratifies a break-glass release, which makes it a regular release.')] : [],
     ...drawFindings(shown.filter(finding => !folded.includes(finding) && !isDisclaimer(finding))),
     ...request.action == 'break-glass' || request.action == 'release' && warnings.length ? [subtitle(DISCLAIMER)] : [],
@@ -63,6 +63,15 @@ function showRequest(task) {
 /** A requester could open a second request as a decoy, so that a rejection leaves the real request open. */
 const drawTwin = task => task.reported.hasTwin ? [verdict('warning', `Another request for ${releaseOf(task)} is open`,
   'A decision here may not apply to it. Open the link in its own notification, or tell your colleagues.')] : []
+
+/** The requester could sign findings without this warning, so it comes from the coordinator's reading of the log. */
+function* drawSkippedRebuilders({reported: {skipped}}) {
+  if (!skipped.names.length) return
+  const names = listNames(skipped.names), advice = 'Do not assume an outage. Ask whether the independent build matches.'
+  if (skipped.problem == 'rejected') yield verdict('critical', `The emergency overrules a rejection by ${names}`, 'These files may not have been built from the source.')
+  else if (skipped.problem == 'other-files') yield verdict('critical', `The emergency skips ${names}, which decided on other files`, advice)
+  else yield verdict('warning', `The emergency skips ${names}, which has not approved these files`, advice)
+}
 
 /** A rejection that ends the regular request also ends its emergency. This follows the count of warnings, so that the reason cannot hide it. */
 function drawEmergency(task) {

@@ -140,12 +140,14 @@ async function openTask(answer, digest, name) {
   return {digest, request, organization: root.organisation, reader, key, rule, targets, decisions, reason, flaws, emergency, reported: readReportedStatus(answer, policy)}
 }
 
+const signersAmong = (names, policy) => Array.isArray(names) ? namesOf(policy.signers).filter(name => names.includes(name)) : []
+
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */
-const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending, has_twin: hasTwin, has_threshold_key: hasThresholdKey, vetoed_by: vetoers}, policy) => ({
+const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending, has_twin: hasTwin, has_threshold_key: hasThresholdKey, vetoed_by: vetoers, skipped_rebuilders: skipped}, policy) => ({
   state: Object.hasOwn(STATES, state) ? state : 'ended', until: fits(until, INSTANT) ? until : null,
   hasTwin: hasTwin === true, hasThresholdKey: hasThresholdKey === true, ratifies: ratifies === true,
   missing: Number(missing), pendingApprovers: listOf(NAME, 1000)(pending) ? pending : [],
-  vetoers: Array.isArray(vetoers) ? namesOf(policy.signers).filter(name => vetoers.includes(name)) : [],
+  vetoers: signersAmong(vetoers, policy), skipped: {problem: skipped?.problem, names: signersAmong(skipped?.names, policy)},
 })
 
 const COORDINATOR = document.querySelector('meta[name=coordinator]').content

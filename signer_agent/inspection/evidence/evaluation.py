@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from quorumseal.record.finding_types import Finding, warning
+from quorumseal.record.finding_types import PROVENANCE, Finding, warning
 from quorumseal.record.severity import Severity
 from quorumseal.statements.sbom_files import SBOM_CHECK
 from signer_agent.inspection.findings import read_answer
@@ -20,7 +20,6 @@ from signer_agent.inspection.inspector_runner import (
 )
 from signer_agent.inspection.sandbox import run_sandboxed
 
-PROVENANCE: Final = "provenance"
 MAX_MEMORY_BYTES: Final = 512 << 20
 _MAX_CPU_SECONDS: Final = 10
 _UNREADABLE: Final = warning("evidence-unreadable", "Reading the evidence took too much time or memory")

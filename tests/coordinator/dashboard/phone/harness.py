@@ -23,6 +23,7 @@ from coordinator.services.passkey_links import passkey_link
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.pages.approval_page import write_page
 from quorumseal.record.finding_types import Finding, write_findings
@@ -195,7 +196,9 @@ class PhoneRelay:
 
 
 @contextmanager
-def open_phone_relay(database: str, veto_window: timedelta = DAY) -> Iterator[PhoneRelay]:
+def open_phone_relay(
+    database: str, veto_window: timedelta = DAY, *, has_rebuilder: bool = False
+) -> Iterator[PhoneRelay]:
     """Yield the relay of a new organization in which pia and quinn approve with their phones."""
     signers = (
         *(member for member in POLICY.signers if member.name != "alice"),
@@ -204,8 +207,12 @@ def open_phone_relay(database: str, veto_window: timedelta = DAY) -> Iterator[Ph
         signer("pia/phone", "product"),
         signer("quinn/phone", "product"),
     )
+    quorum: tuple[RoleRequirement, ...] = _THREE
+    if has_rebuilder:
+        signers += (signer("rebuilder", "builders", machine=True),)
+        quorum += (need("builders"),)
     rules = (
-        rule("release", _THREE, _ASKERS, veto=names("product security"), waivable=names("scan")),
+        rule("release", quorum, _ASKERS, veto=names("product security"), waivable=names("scan")),
         rule("revoke", _TWO, _ASKERS),
         rule("hold", _TWO, _ASKERS),
         rule("break-glass", (need("engineering", 2),), _ASKERS, veto=names("product")),

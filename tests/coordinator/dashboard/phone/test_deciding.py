@@ -239,6 +239,26 @@ def test_a_phone_can_approve_a_request_that_lists_a_veto(acme: PhoneRelay, phone
     phone.tap("Accept 1 warning and approve", "Approved, waiting for a witness")
 
 
+def test_a_phone_shows_that_an_emergency_skips_the_rebuilder_although_nobody_signed_that_warning(
+    phone: PhoneBrowser, tmp_path: Path
+) -> None:
+    with open_phone_relay(f"sqlite:///{tmp_path}/log.db", has_rebuilder=True) as acme:
+        phone.hosted = write_page(acme.url)
+        phone.relay = acme
+        regular = acme.submit_request()
+        phone.open(regular)
+        assert "rebuilder" not in phone.words
+
+        emergency = acme.submit_request("break-glass", regular.version, escalates=regular.digest)
+        for request in regular, acme.approve(emergency, "alice bob"):
+            phone.open(request)
+            assert "The emergency skips rebuilder, which has not approved these files" in phone.words
+
+        acme.reject(regular, "rebuilder", role="")
+        phone.open(emergency)
+        assert "The emergency overrules a rejection by rebuilder" in phone.words
+
+
 def test_a_phone_can_ratify_a_break_glass_release(phone: PhoneBrowser, tmp_path: Path) -> None:
     with open_phone_relay(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
         broken = acme.approve(acme.submit_request("break-glass"), "alice bob")

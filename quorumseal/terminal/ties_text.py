@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Says in one line what ties the files that the diff cannot show to their source.
+
+The line takes the place of the signers' separate findings about their copies of the files. Among those, the
+requester's own copies would read like an independent check.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from quorumseal.record.finding_types import (
+    DOWNLOADED,
+    IN_REGISTRY,
+    MAX_FINDING_CHARS,
+    PROVENANCE,
+    REBUILT,
+    SAME_BYTES,
+    SOME_LOCAL,
+    Finding,
+)
+from quorumseal.record.request_summary import SharedFinding
+from quorumseal.record.severity import Severity
+from quorumseal.record.source_ties import RebuildProblem, SourceTies, has_gap
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
+
+_ABOUT_COPIES: Final = (SAME_BYTES, SOME_LOCAL, DOWNLOADED, IN_REGISTRY, REBUILT)
+_MAX_NAMED_FILES: Final = 3
+
+
+class TieLine(NamedTuple):
+    """The line, in which file names are already escaped."""
+
+    severity: Severity
+    text: str
+
+
+def describe_ties(
+    ties: SourceTies, viewer: str | None = None, local: Sequence[Finding] = ()
+) -> TieLine | None:
+    """Return the line, or None if the diff shows everything and no rebuilder has rejected the files.
+
+    Args:
+        viewer: The signer who is reviewing the files, if there is one.
+        local: The findings of that review.
+    """
+    reports = dict(ties.reports)
+    if viewer and viewer not in ties.requesters:
+        reports[viewer] = (*reports.get(viewer, ()), *local)
+    matching = [name for name in _list_reporters(reports, REBUILT) if name in ties.rebuilders]
+
+    if ties.skipped and ties.skipped.problem is RebuildProblem.REJECTED:
+        although = f", although {names_text(matching)} reported a matching build" if matching else ""
+        return TieLine(Severity.WARNING, f"{names_text(ties.skipped.names)} rejected these files{although}.")
+    if not ties.has_gap and not has_gap(local):
+        return None
+
+    if matching:
+        line = TieLine(Severity.CLAIM, f"An independent build matches, according to {names_text(matching)}.")
+    elif any(finding.code == PROVENANCE and finding.severity is Severity.PROVED for finding in local):
+        line = TieLine(Severity.PROVED, "Verified provenance ties the files to the source.")
+    elif verifiers := _list_reporters(reports, PROVENANCE):
+        text = f"Verified provenance ties the files to the source, according to {names_text(verifiers)}."
+        line = TieLine(Severity.CLAIM, text)
+    else:
+        line = _describe_copies(ties, reports, viewer)
+
+    if ties.skipped:
+        return TieLine(
+            line.severity, f"{line.text} There is no approval from {names_text(ties.skipped.names, 'or')}."
+        )
+    return line
+
+
+def _list_reporters(reports: Mapping[str, Sequence[Finding]], code: str) -> list[str]:
+    return sorted(name for name, findings in reports.items() if any(found.code == code for found in findings))
+
+
+def _describe_copies(
+    ties: SourceTies, reports: Mapping[str, Sequence[Finding]], viewer: str | None
+) -> TieLine:
+    copies = {name: _list_local_copies(ties, findings) for name, findings in reports.items()}
+    owners = sorted(name for name, files in copies.items() if files)
+    if not owners:
+        text = "Nothing ties the files that the diff cannot show to the source."
+        if viewer and viewer not in ties.requesters:
+            how = "add its directory to this command" if ties.files else 'see the digests in "show --explain"'
+            text += f" To compare your own build, {how}."
+        return TieLine(Severity.UNKNOWN, text)
+
+    # Nobody can tell whether a local copy was built or downloaded.
+    match = f"match local copies (built or downloaded), according to {names_text(owners, you=viewer)}."
+    if others := sorted({*ties.files, *ties.images}.difference(*copies.values())):
+        names = names_text(map(quote_untrusted_name, others), "or", limit=_MAX_NAMED_FILES)
+        return TieLine(Severity.UNKNOWN, f"Nothing ties {names} to the source. The other files {match}")
+    return TieLine(Severity.CLAIM, f"The files {match}")
+
+
+def _list_local_copies(ties: SourceTies, findings: Sequence[Finding]) -> set[str]:
+    names = set[str]()
+    for finding in findings:
+        if finding.code == SAME_BYTES:
+            return set(ties.files)
+        if finding.code == SOME_LOCAL:
+            # A name that was shortened could be the whole name of another file.
+            names.update(name for name in finding.details if len(name) < MAX_FINDING_CHARS)
+    return names.intersection(ties.files)
+
+
+def describe_own_ties(ties: SourceTies, viewer: str | None, local: Sequence[Finding]) -> TieLine | None:
+    """Return the line for a review, which then stands for the local finding ``DOWNLOADED`` too."""
+    line = describe_ties(ties, viewer, local)
+    if line and any(finding.code == DOWNLOADED for finding in local):
+        return TieLine(line.severity, f"The downloaded files match the request. {line.text}")
+    return line
+
+
+def without_copies(
+    findings: Iterable[SharedFinding], ties: SourceTies, line: TieLine | None
+) -> list[SharedFinding]:
+    """Omit the findings about the signers' copies that ``line`` sums up, or that only requesters signed."""
+    kept = []
+    for shared in findings:
+        is_about_copies = shared.finding.code in _ABOUT_COPIES and not shared.finding.is_warning
+        if not is_about_copies or not (line or ties.requesters.issuperset(shared.signed_by)):
+            kept.append(shared)
+    return kept

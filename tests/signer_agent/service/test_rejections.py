@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests when a rebuilder rejects a request, how it recovers, and what approvers then see."""
+
+import os
+import time
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from quorumseal.record.finding_types import REJECTED_BY_MACHINE, Finding, warning
+from quorumseal.replay.vetoes import list_vetoes
+from quorumseal.terminal.screen import Screen
+from signer_agent.review.local_artifacts import LocalArtifacts
+from signer_agent.review.review import review_request
+from signer_agent.service import own_build
+from signer_agent.service.auto_approval import AutoApprover
+from tests.harness.agents import AgentFactory, open_agent_factory
+from tests.harness.documents import names, need, rule, sign, signer, subject
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES
+from tests.signer_agent.inspection.archives import entry, tgz
+
+HONEST = {"linux": b"1", "macos": b"2"}
+HOSTILE = HONEST | {"linux": b"hostile"}
+
+
+class Team:
+    """An organization whose rebuilders, ci and spare, have a veto role. The agent of ci runs for real."""
+
+    def __init__(self, agents: AgentFactory) -> None:
+        self.agents = agents
+        self.org = agents.org
+        home = agents.home("ci")
+        home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
+        self.directory = home.directory / "widget@1.0"
+
+    def request(self, files: dict[str, bytes], action: str = "release", by: str = "rita") -> Request:
+        self.org.now = datetime.now(UTC)
+        artifacts = tuple(subject(name, data) for name, data in files.items())
+        draft = self.org.draft(by, action, artifacts=artifacts)
+        self.org.submit(sign(draft, by))
+        return draft
+
+    def build(self, files: dict[str, bytes]) -> None:
+        time.sleep(0.02)  # A file's timestamp can lag behind the clock by a few milliseconds.
+        self.directory.mkdir(exist_ok=True)
+        for name, data in files.items():
+            (self.directory / name).write_bytes(data)
+            os.utime(self.directory / name, (0, 0))
+        time.sleep(0.02)
+
+    def run(self) -> str:
+        self.org.now = datetime.now(UTC)
+        self.agents.link.attachments |= self.org.attachments
+        printed = StringIO()
+        AutoApprover(Screen(printed)).approve_matching(self.agents.synced("ci"))
+        return " ".join(printed.getvalue().split())
+
+    def warnings(self, request: Request) -> dict[str, Finding]:
+        review = review_request(self.agents.synced("alice"), request, LocalArtifacts(), {})
+        return {finding.code: finding for finding in review.warnings}
+
+
+@pytest.fixture
+def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Team]:
+    monkeypatch.setattr(own_build, "MIN_QUIET_SECONDS", 0)
+    release = rule("release", (*QUORUM, need("builders")), REQUESTER_ROLES, veto=names("builders"))
+    machines = [signer(name, "builders", machine=True) for name in ("ci", "spare")]
+    changes = {"rules": (release, *POLICY.rules[1:]), "signers": (*POLICY.signers[:-1], *machines)}
+    with open_agent_factory(tmp_path, **changes) as agents:
+        agents.org.signs_findings = True
+        yield Team(agents)
+
+
+def test_a_mismatch_is_rejected_by_name_without_a_veto_even_if_the_request_has_more_files(team: Team) -> None:
+    team.build(HONEST)
+    request = team.request(HOSTILE | {"notes": b"3"})
+    assert team.run() == "✗ Rejected widget 1.0. The local build differs in linux."
+    assert team.run() == ""
+    assert list_vetoes(team.org.store, "widget", "1.0") == []
+    assert team.warnings(request)[REJECTED_BY_MACHINE].details == ("An independent build differs in linux",)
+
+
+def test_a_rejection_names_only_a_few_files(team: Team) -> None:
+    team.build({f"a {number}": b"1" for number in range(9)})
+    team.request({f"a {number}": b"%d" % -number for number in range(9)})
+    assert team.run().endswith("differs in 'a 0', 'a 1', and 7 more.")
+
+
+def test_a_build_that_changed_recently_is_not_rejected_although_it_is_backdated(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(own_build, "MIN_QUIET_SECONDS", 600)
+    team.request(HONEST)
+    team.build(HOSTILE)
+    assert "differs in linux, but may still be running" in team.run()
+    team.build(HONEST)
+    assert "Approved" in team.run()
+
+
+def test_a_build_for_an_earlier_request_is_not_rejected_but_a_new_one_is(team: Team) -> None:
+    team.org.cancel(team.request(HONEST), "rita")
+    team.build(HONEST)
+    team.request(HOSTILE)
+    assert "is older than this request" in team.run()
+    team.build(HONEST)
+    assert "Rejected" in team.run()
+
+
+def test_a_later_decoy_does_not_silence_the_rebuilder(team: Team) -> None:
+    team.build(HONEST)
+    team.request(HOSTILE)
+    team.org.cancel(team.request(HONEST, by="bob"), "bob")
+    assert "Rejected" in team.run()
+
+
+def test_a_repaired_rebuilder_approves_a_new_request_and_people_still_see_its_rejection(team: Team) -> None:
+    team.build(HOSTILE)
+    first = team.request(HONEST)
+    assert "Rejected" in team.run()
+    team.org.cancel(first, "rita")
+
+    second = team.request(HONEST)
+    assert "is older than this request" in team.run()
+    team.build(HONEST)
+    assert "Approved" in team.run()
+    assert REJECTED_BY_MACHINE in team.warnings(second)
+
+
+def test_a_rebuilder_completes_a_request_that_another_rejected_only_after_a_person_has_accepted_that(
+    team: Team,
+) -> None:
+    team.build(HONEST)
+    request = team.org.reject(team.org.approve(team.request(HONEST)), "spare", "")
+    assert "Did not approve widget 1.0. spare rejected this request" in team.run()
+
+    seen = team.org.decision_notes(warning(REJECTED_BY_MACHINE, "spare rejected this request"))
+    team.org.approve(request, "bob", notes=seen)
+    assert "Approved" in team.run()
+
+
+def test_a_rebuilder_leaves_a_persons_rejection_of_the_same_files_to_people(team: Team) -> None:
+    team.build(HONEST)
+    team.org.reject(team.request(HONEST), "alice")
+    assert "Did not approve widget 1.0. alice rejected this request" in team.run()
+
+
+def test_a_rebuilder_that_is_no_longer_needed_still_rejects(team: Team) -> None:
+    team.org.approve(team.request(HOSTILE), "spare", "builders")
+    assert team.run() == ""
+    team.build(HONEST)
+    assert "Rejected" in team.run()
+
+
+def test_a_rebuilder_says_why_it_cannot_use_its_directory(team: Team) -> None:
+    team.request(HONEST)
+    assert "lacks linux and macos" in team.run()
+    team.directory.symlink_to(team.directory)
+    assert "Cannot read" in team.run()
+
+
+def test_an_emergency_warns_of_a_silent_rebuilder_and_is_critical_after_a_rejection(team: Team) -> None:
+    team.request(HOSTILE)
+    emergency = team.request(HOSTILE, "break-glass")
+    silent = team.warnings(emergency)["not-rebuilt"]
+    assert silent.severity == "warning"
+    assert "skips ci and spare" in silent.message
+
+    team.build(HONEST)
+    team.run()
+    assert team.warnings(emergency)["not-rebuilt"].severity == "critical"
+
+
+def test_an_emergency_is_critical_for_other_files_and_calm_for_those_that_were_rebuilt(team: Team) -> None:
+    team.build(HONEST)
+    regular = team.request(HONEST)
+    team.run()
+    assert "not-rebuilt" not in team.warnings(
+        team.org.draft("rita", "break-glass", artifacts=regular.artifacts)
+    )
+
+    emergency = team.request(HOSTILE, "break-glass")
+    assert team.warnings(emergency)["not-rebuilt"].severity == "critical"
+
+
+@pytest.mark.slow
+@pytest.mark.inspected
+def test_a_rebuilder_without_the_previous_release_signs_no_warning(team: Team) -> None:
+    package = '{"name": "widget", "version": "%s", "scripts": {"postinstall": "make"}}'
+    old, new = (tgz(entry("package/package.json", package % version)) for version in ("0.9", "1.0"))
+    earlier = team.org.submit_request(version="0.9", artifacts=(subject("widget.tgz", old),))
+    team.org.approve(team.org.approve(earlier), "spare", "builders")
+    team.org.cosign_checkpoint()
+
+    team.build({"widget.tgz": new})
+    team.request({"widget.tgz": new})
+    assert "Approved" in team.run()
+    signed = team.agents.synced("alice").records([("widget", "1.0")])[0].findings
+    assert {shared.finding.code for shared in signed} == {"rebuilt", "same-bytes", "baseline-missing"}
+    assert not any(shared.finding.is_warning for shared in signed)
