@@ -118,6 +118,14 @@ def test_the_commands_in_the_java_and_android_signing_guide_succeed() -> None:
 
 
 @pytest.mark.deep("guides")
+def test_a_tarball_gets_a_detached_signature_by_following_the_guide() -> None:
+    without_minisign = r"sed -i '/^\*\.tar\.gz)/,/;;/d' ../sign"
+    tarball = "echo hello >hello; tar -czf ../dist/widget.tar.gz hello"
+    with reading("gpg gpgv") as alice:
+        alice.follow("Detached `.asc` files", without_minisign, tarball)
+
+
+@pytest.mark.deep("guides")
 def test_apt_and_dnf_accept_packages_signed_by_following_the_linux_guide() -> None:
     with reading("rpmsign createrepo_c dnf apt-ftparchive gpg") as alice:
         alice.follow("RPM and Debian packages", BUILDS["RPM"], DEB)
