@@ -2,8 +2,8 @@
 """Compares two versions of a controlling file line by line, and defines the changes that need no warning.
 
 Every exemption is a hole unless it is exact. A *form* therefore has to match a whole line, and only the part
-in its group ``free`` may change. That part is always a version number, a range of them, a size, or a
-checksum. A line that matches no form is compared in full, including its comments and whitespace.
+in its group ``free`` may change. That part is always a version number, a range of them, a size, a timestamp,
+or a checksum. A line that matches no form is compared in full, including its comments and whitespace.
 
 The text is untrusted, so every regular expression here must run in linear time.
 """
@@ -53,8 +53,6 @@ VERSION_ASSIGNMENT: Final = _form(
 )
 """Without quotes, only a plain version is exempt, because ``1+a.b`` is an expression in Python."""
 BARE_VERSION: Final = _form(_VERSION)
-XML_VERSION: Final = _form(rf"[ \t]*+<version>{_VERSION}</version>")
-JAR_VERSION: Final = _form(rf"(?:Implementation|Specification|Bundle)-Version: {_VERSION}")
 DEBIAN_NUMBER: Final = _form(r"(?:Version|Installed-Size): (?P<free>\d[\w.+~:-]*+)")
 BARE_REQUIREMENT: Final = _form(rf"[ \t]*+{_REQUIREMENT}")
 QUOTED_REQUIREMENT: Final = _form(rf"[ \t]*+([\"']){_REQUIREMENT}\1,?")
@@ -80,6 +78,34 @@ _GRADLE_FORMS: Final = (
 _GRADLE_BUILD_TOOL: Final = _form(r' *+"(?:gradle|maven)": \{')
 _GRADLE_BUILD_TOOL_VERSION: Final = _form(rf' *+"version": "{_VERSION}",?')
 _GRADLE_LOCATION: Final = _form(r'(?P<key> *+"(?:name|url|version)": )(?P<value>"[\w./+-]++",?)')
+
+_TAG: Final = r"(?P<free>[\w./+-]++)"
+_TIMESTAMP: Final = r"(?P<free>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:Z|[+-]\d\d:\d\d)|\d++)"
+_POM_FORMS: Final = (
+    _form(rf"[ \t]*+<version>{_VERSION}</version>"),
+    _form(rf"[ \t]*+<(project\.build\.outputTimestamp)>{_TIMESTAMP}</\1>"),
+)
+_SCM_START: Final = _form(r'[ \t]*+<scm(?: [\w.]++="\w++")*+>')
+_SCM_ADDRESS: Final = _form(r"[ \t]*+<(connection|developerConnection|url)>[^<>]*+</\1>")
+_SCM_TAG: Final = _form(rf"[ \t]*+<tag>{_TAG}</tag>")
+
+_JAR_HEADER: Final = _form(r"[\w-]++: [ -~]{0,400}+(?:\r?\n [ -~]{1,400}+)*+")
+"""A header that every version of Java unwraps in the same way. Java ends a line at a lone carriage return,
+and refuses a line of more than 512 bytes."""
+_JAR_FORMS: Final = (
+    _form(rf"(?:Implementation|Specification|Bundle)-Version: {_VERSION}"),
+    _form(r"Bnd-LastModified: (?P<free>\d++)"),
+)
+_OSGI_VALUE: Final = r'(?:[\w.-]++|"[^"\\]*+")'
+"""A value has no backslash, because parsers disagree about whether it escapes a quotation mark."""
+_OSGI_CLAUSE: Final = re.compile(rf"[\w.*-]++(?:;[\w.*-]++(?::?={_OSGI_VALUE})?+)*+")
+_OSGI_PACKAGES: Final = _form(
+    rf"((?:Export|Import)-Package: )({_OSGI_CLAUSE.pattern}(?:,{_OSGI_CLAUSE.pattern})*+)(\r?)"
+)
+_OSGI_RANGE: Final = rf"{_ANY_VERSION}|[\[(]{_ANY_VERSION}, ?{_ANY_VERSION}[\])]"
+_OSGI_VERSION: Final = re.compile(rf';version=(?:{_ANY_VERSION}|"(?:{_OSGI_RANGE})")|(?P<quoted>"[^"]*+")')
+"""Matches a version attribute, or else a whole quoted value, so that nothing inside it counts as one."""
+_OSGI_SCM_TAG: Final = _form(rf'Bundle-SCM: (?:(?!tag=)[\w-]++={_OSGI_VALUE},)*+tag=("?){_TAG}\1')
 
 
 def compare_text(old: str, new: str, forms: Sequence[re.Pattern[str]] = ()) -> list[Detail]:
@@ -135,6 +161,63 @@ def _read_gradle_module(text: str, version: str) -> list[Line]:
         else:
             lines.append(_apply(_GRADLE_FORMS, line))
     return lines
+
+
+def compare_pom(old: str, new: str, versions: Versions) -> list[Detail]:
+    """Return the lines that differ in a POM."""
+    return list_differences(_read_pom(old, versions), _read_pom(new, versions))
+
+
+def _read_pom(text: str, versions: Versions) -> list[Line]:
+    lines = []
+    is_in_scm = False
+    for line in _split(text):
+        # Elsewhere, a tag can select what a plugin downloads. Any unexpected line may have ended <scm>.
+        if is_in_scm and (tag := _SCM_TAG.fullmatch(line)):
+            lines.append(_without_release_version(tag, versions))
+        else:
+            lines.append(_apply(_POM_FORMS, line))
+
+        if not _SCM_ADDRESS.fullmatch(line):
+            is_in_scm = _SCM_START.fullmatch(line) is not None
+    return lines
+
+
+def compare_jar_manifest(old: str, new: str, versions: Versions) -> list[Detail]:
+    """Return the headers that differ in MANIFEST.MF, in which a space starts a continuation line."""
+    return list_differences(list(_read_jar_manifest(old, versions)), list(_read_jar_manifest(new, versions)))
+
+
+def _read_jar_manifest(text: str, versions: Versions) -> Iterator[Line]:
+    for wrapped in re.split(r"\n(?! )", text) if text else ():
+        header = re.sub(r"\r?\n ", "", wrapped) if _JAR_HEADER.fullmatch(wrapped) else ""
+        if packages := _OSGI_PACKAGES.fullmatch(header):
+            yield from _read_osgi_packages(*packages.groups())
+        elif tag := _OSGI_SCM_TAG.fullmatch(header):
+            yield _without_release_version(tag, versions)
+        else:
+            for line in wrapped.split("\n"):
+                yield _apply(_JAR_FORMS, line)
+
+
+def _read_osgi_packages(name: str, clauses: str, ending: str) -> Iterator[Line]:
+    """Yield a line for each package, so that a finding quotes a new one even at the end of a long header."""
+    # Java ignores a header that is repeated later or has no line ending, so its bounds are compared too.
+    yield Line(f"\n{name}{ending}", "")
+    for clause in _OSGI_CLAUSE.findall(clauses):
+        unversioned = _OSGI_VERSION.sub(lambda match: match["quoted"] or "\n", clause)
+        yield Line(f"\n{name}{unversioned}", name + clause)
+
+
+def _without_release_version(match: re.Match[str], versions: Versions) -> Line:
+    """Return a line with a tag. Both versions are omitted, so that a tag that nobody updates stays equal."""
+    line = match.string
+    tag = match["free"]
+    for version in sorted((versions.old, versions.new), key=len, reverse=True):
+        tag = without_exact_version(tag, version)
+
+    start, end = match.span("free")
+    return Line(f"\n{line[:start]}\n{tag}{line[end:]}", line)
 
 
 def _split(text: str) -> list[str]:
