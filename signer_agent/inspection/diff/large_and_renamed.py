@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Shows what changed in a large file of code, or in a chunk that a bundler has renamed (ADR 76).
+"""Shows what changed in a large text file, or in a chunk that a bundler has renamed (ADR 76).
 
 Without this module, a large file is only named, and a renamed chunk is shown in full. The module runs after
 every other file has been compared, and has its own budget. It either finds all changes of a file, or leaves
@@ -53,12 +53,13 @@ class FilePair(Frozen):
 def find_pair(change: FileChange, old_package: Package | None, new_package: Package) -> FilePair | None:
     """Return the two files to compare, if a change is one for this module."""
     new = change.contents
-    if new is None or old_package is None or not is_code(change.name):
+    if new is None or old_package is None:
         return None
 
-    if change.predecessor:
+    is_large_text = Obstacle.TOO_LARGE in new.obstacles and not new.starts_as_binary
+    if change.predecessor and is_code(change.name):
         old_name, old = change.predecessor
-    elif change.old and not change.old.link and Obstacle.TOO_LARGE in new.obstacles:
+    elif change.old and not change.old.link and is_large_text:
         old_name = None
         old = change.old
     else:
@@ -79,7 +80,8 @@ def compare_pairs(files: Sequence[tuple[ChangedFile, FilePair | None]], until: f
     # 1. Compare the pairs. A complete result must not grow, or it could push other files off the page.
     room = MAX_PAIRS_WEIGHT
     results = dict[str, tuple[Hunks, tuple[DiffLine, ...]]]()
-    for digest, old, new in _read_pairs(_select_pairs(files), until):
+    code_first = sorted(files, key=lambda paired: not is_code(paired[0].name))
+    for digest, old, new in _read_pairs(_select_pairs(code_first), until):
         hunks = compare_in_parts(old, new, room=room, until=until)
         notable = tuple(find_pieces_with_new_words(old, hunks))
         if hunks and weigh_on_page(hunks, notable) <= complete_weights.get(digest, inf):

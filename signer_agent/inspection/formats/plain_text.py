@@ -14,6 +14,7 @@ MAX_LINES: Final = 30_000
 """The search for matching lines can take quadratic time."""
 MAX_LINE_BYTES: Final = 1_000
 """A longer line is usually minified, or is meant to hide something."""
+_SAMPLE_BYTES: Final = 64 << 10
 _LINE_WEIGHT: Final = 30
 _ESCAPE_WEIGHT: Final = 12
 """How many bytes a character takes if it is shown as a code point."""
@@ -58,6 +59,12 @@ def examine_text(data: bytes) -> tuple[tuple[Obstacle, ...], int]:
     if _has_long_line(data):
         obstacles.append(Obstacle.LONG_LINES)
     return tuple(obstacles), weight
+
+
+def is_binary_start(data: bytes) -> bool:
+    """Return whether the first bytes of a file are those of a binary."""
+    obstacles, _ = examine_text(data[:_SAMPLE_BYTES])
+    return Obstacle.BINARY in obstacles
 
 
 def _declares_other_encoding(line: bytes) -> bool:

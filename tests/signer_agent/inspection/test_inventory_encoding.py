@@ -35,7 +35,7 @@ def _changed(old: bytes, new: bytes) -> bytes:
     ("defect", "data"),
     [
         ("nothing", b""),
-        ("another form", _changed(b"inventory 12", b"inventory 7")),
+        ("another form", _changed(b"inventory 13", b"inventory 7")),
         ("cut off", write_inventory(FULL)[:-9]),
         ("something follows the packed bytes", write_inventory(FULL) + b"x"),
         ("something follows the last file", zlib.compress(zlib.decompress(write_inventory(FULL)) + b"x")),
@@ -44,7 +44,7 @@ def _changed(old: bytes, new: bytes) -> bytes:
         ("a longer text than there is", _changed(b"\xa7archive", b"\xdb\xff\xff\xff\xffarchive")),
         ("more files than there are", _changed(b"files\x82", b"files\xdf\xff\xff\xff\xff")),
         ("another encoding", _changed(b"one", b"o\xffe")),
-        ("an unknown obstacle", _changed(b"binary", b"binari")),
+        ("an unknown obstacle", _changed(b"\xa6binary", b"\xa6binari")),
         ("a number as a name", _changed(b"\xa7package", b"\x01")),
         # Python 3.14 limits recursion by the size of the stack, which has room for 100,000 levels.
         ("deep nesting", _changed(b"\xa5texts", b"\xa5other" + b"\x91" * 2_000_000)),
