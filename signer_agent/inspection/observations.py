@@ -32,7 +32,13 @@ class Detail(Frozen, kw_only=False):
         if self.sign:
             return f"{self.sign} {self.text}"
 
-        text = f"{artifact}: {self.text}" if artifact else self.text
+        if not artifact:
+            text = self.text
+        elif self.text == artifact.rpartition("/")[2]:  # A plain file is its own only content.
+            text = artifact
+        else:
+            text = f"{artifact}: {self.text}"
+
         note = "new" if self.is_new_file else self.note
         return f"{text} ({note})" if note else text
 

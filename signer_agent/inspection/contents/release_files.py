@@ -10,14 +10,16 @@ from quorumseal.statements.sbom_files import is_sbom
 from signer_agent.inspection.contents.changed_files import ReleaseComparer
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.file_versions import without_exact_version, without_version
+from signer_agent.inspection.formats.source_code import is_documentation
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.installers.tables import MAVEN_METADATA
 from signer_agent.inspection.inventory import Inventory
 
 
 def list_files(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
-    """Return the artifacts that are not images."""
-    return [file for file in artifacts if file.uri is None]
+    """Return the artifacts that are not images, in the order in which they get room in the diff."""
+    files = [file for file in artifacts if file.uri is None]
+    return sorted(files, key=lambda file: is_documentation(file.name))
 
 
 def list_unpaired_earlier_files(inputs: InspectionInput, pairs: Mapping[str, LocalFile]) -> list[LocalFile]:

@@ -16,7 +16,7 @@ from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.release_comparison import make_comparer, reassess
-from signer_agent.inspection.contents.release_files import match_artifacts
+from signer_agent.inspection.contents.release_files import list_files, match_artifacts
 from signer_agent.inspection.diff.components import add_components
 from signer_agent.inspection.diff.encoding import encode_diff
 from signer_agent.inspection.diff.images import ImageDiffs
@@ -42,8 +42,7 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
             inventory = comparer.read(file.path, name, sha256=file.sha256)
         return Package(name, inventory, file.path) if inventory else None
 
-    files = [artifact for artifact in inputs.artifacts if artifact.uri is None]
-    for artifact in files:
+    for artifact in list_files(inputs.artifacts):
         earlier = pairs.get(artifact.name)
         if earlier and earlier.path is None:
             message = (

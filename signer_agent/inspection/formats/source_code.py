@@ -18,6 +18,7 @@ _CODE_SUFFIX: Final = re.compile(
     r"[cm]?[jt]sx?|pyw?|sh|bash|rb|pl|php|ps1|bat|cmd|lua|go|rs|java|kt|c|cc|cpp|h|m4"
 )
 _TEST: Final = re.compile(r"(?:^|/)(?:tests?|__tests__)/")
+_DOCUMENTATION: Final = re.compile(r"-(?:javadoc|groovydoc|scaladoc|docs?)\.(?:jar|zip|tgz|tar\.\w+)\Z")
 _MAX_COMMENT_BYTES: Final = 200
 _COMMENT: Final = re.compile(rb"\n[ \t]*(?:#|//|/?\*+[^\"'`\n]*$|\"\"\"[A-Z][^\"'`\n]*$)[^\n]*$|<\w+$")
 """Matches a comment or docstring before a URL. A line that starts with ``*`` is code if it has quotes."""
@@ -33,6 +34,11 @@ def is_code(name: str) -> bool:
 def is_test(name: str) -> bool:
     """Return whether a file is in a test directory. Tests often contain URLs that are never contacted."""
     return _TEST.search(name) is not None
+
+
+def is_documentation(artifact: str) -> bool:
+    """Return whether an artifact is named like generated documentation. This may only change an order."""
+    return _DOCUMENTATION.search(artifact) is not None
 
 
 def list_masked_addresses(line: str) -> list[str]:
