@@ -8,7 +8,7 @@ With --popular, 30 pairs of well-known packages are compared instead. With --att
 attacks are reviewed as a first release, as an update, and without the previous release. Each must have a
 warning in the last two cases.
 
-With --histories, four real release histories with prereleases and backports are replayed through a
+With --histories, seven real release histories with prereleases and backports are replayed through a
 coordinator. A critical finding fails the run unless release_histories.py lists it as verified to be true.
 
 With --images, five ordinary updates of a Python image are reviewed. The run fails if an update has a false
@@ -40,7 +40,7 @@ def main() -> int:
     modes = parser.add_mutually_exclusive_group()
     modes.add_argument("--popular", action="store_true", help="count the warnings for 30 other pairs")
     modes.add_argument("--attacks", action="store_true", help="review imitations of known attacks")
-    modes.add_argument("--histories", action="store_true", help="review four real release histories")
+    modes.add_argument("--histories", action="store_true", help="review seven real release histories")
     modes.add_argument("--images", action="store_true", help="review five updates of a container image")
     options = parser.parse_args()
     if options.images:

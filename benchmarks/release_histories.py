@@ -50,6 +50,13 @@ HISTORIES = (
         kinds=("jar", "pom"),
         versions="2.15.3 2.16.0-rc1 2.16.0 2.16.1 2.15.4 2.17.0-rc1 2.16.2 2.17.0 2.17.1",
     ),
+    History(name="info.picocli:picocli", kinds=("jar", "pom"), versions="4.7.4 4.7.5 4.7.6 4.7.7"),
+    History(
+        name="com.fasterxml.jackson.core:jackson-databind",
+        kinds=("jar", "pom"),
+        versions="2.18.1 2.18.2 2.18.3 2.18.4",
+    ),
+    History(name="com.google.code.gson:gson", kinds=("jar", "pom"), versions="2.12.1 2.13.0 2.13.1 2.13.2"),
     History(name="vite", kinds=("npm",), versions="6.1.0 6.1.1 6.2.0-beta.1 6.2.0 6.2.1 6.2.2 6.2.3 6.1.2"),
 )
 
@@ -97,7 +104,7 @@ def _print_review(history: History, version: str, review: Any) -> None:
         for hunk in file["hunks"]:
             signs.update(line["sign"] for line in hunk)
 
-    print(f"{history.product:14}{version:14}baseline {baseline:14}{signs['+'] + signs['-']:7,} changed lines")
+    print(f"{history.product:18}{version:14}baseline {baseline:14}{signs['+'] + signs['-']:7,} changed lines")
     for finding in warnings_in(review["findings"]):
         label = (
             "UNVERIFIED critical" if _is_unverified_alarm(history, version, finding) else finding["severity"]
