@@ -11,10 +11,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.docs.guide import read_examples
 from tests.harness.process_org import CommandResult
 from tests.release_key.platform_signing.formats import PackageFormat
 
 EXAMPLE = Path(__file__).resolve().parents[3] / "docs/examples/sign"
+PAGE = "how-to/platform-signing.md"
+
+
+def commands_of(text: str) -> list[str]:
+    """Return the commands of a text's ``sh`` blocks, with continued lines and pipelines joined."""
+    return [example.command for example in read_examples(re.sub(r"\|\n +", "| ", text))]
 
 
 def find_missing(formats: Sequence[PackageFormat]) -> list[str]:

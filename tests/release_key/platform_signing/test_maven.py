@@ -19,10 +19,15 @@ from tests.docs.guide import read_page
 from tests.harness.process_org import CommandResult, ProcessOrg, open_process_org
 from tests.release_key.harness import set_up_release_key
 from tests.release_key.platform_signing.formats import AUTHORITY, TOKEN
-from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, open_workshop
-from tests.release_key.platform_signing.test_pages import PAGE, commands_of
+from tests.release_key.platform_signing.harness import (
+    EXAMPLE,
+    PAGE,
+    SigningHarness,
+    commands_of,
+    open_workshop,
+)
+from tests.signer_agent.publisher.from_guides import start_publisher, wait_for
 from tests.signer_agent.publisher.harness import PROGRAMS
-from tests.signer_agent.publisher.test_image_release import start_publisher, wait_for
 
 DELIVER = EXAMPLE.with_name("deliver-maven")
 SECTION = f"{PAGE}#Maven repositories"

@@ -9,24 +9,24 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.docs.guide import read_examples, read_page
+from tests.docs.guide import read_page
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.release_key.platform_signing.formats import FORMATS, windows_program
-from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, open_workshop
+from tests.release_key.platform_signing.harness import (
+    EXAMPLE,
+    PAGE,
+    SigningHarness,
+    commands_of,
+    open_workshop,
+)
 from tests.release_key.platform_signing.services import REGISTRY, serving
 
-PAGE = "how-to/platform-signing.md"
 BUILDS = {package_format.name: package_format.build for package_format in FORMATS}
 DEB = """mkdir -p deb/DEBIAN; printf '%s\\n' 'Package: widget' 'Version: 1.0' 'Architecture: all' \\
     'Maintainer: acme' 'Description: widget' >deb/DEBIAN/control; dpkg-deb --build deb ../dist"""
 _MORE = {"quorumseal policy": " --yes", "helm push": " --plain-http", "helm pull": " --plain-http"}
 """Nobody sits at a terminal here, and the registry has no certificate."""
 pytestmark = pytest.mark.slow
-
-
-def commands_of(text: str) -> list[str]:
-    """Return the commands of a text's ``sh`` blocks, with continued lines and pipelines joined."""
-    return [example.command for example in read_examples(re.sub(r"\|\n +", "| ", text))]
 
 
 class Reader:

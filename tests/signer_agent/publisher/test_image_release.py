@@ -21,11 +21,11 @@ from tests.harness.ports import free_address
 from tests.harness.process_org import ProcessOrg
 from tests.harness.skopeo import has_usable_skopeo
 from tests.harness.threshold_org import ThresholdOrg
-from tests.harness.waiting import eventually
 from tests.release_key.harness import set_up_release_key
 from tests.release_key.platform_signing.formats import windows_program
 from tests.release_key.platform_signing.harness import EXAMPLE
 from tests.signer_agent.inspection.archives import entry, tar
+from tests.signer_agent.publisher.from_guides import start_publisher, wait_for
 from tests.signer_agent.publisher.harness import PASSWORD, PROGRAMS, check, serving, shell
 
 pytestmark = pytest.mark.slow
@@ -38,29 +38,6 @@ HTPASSWD = "acme:$2b$04$abcdefghijklmnopqrstuuxfTgW4A1qD26Ii1I34rNMtxWPW0DH8a"
 def require(*programs: str) -> None:
     if missing := [program for program in programs if not shutil.which(program)]:
         pytest.skip(f"a release through the publisher, for lack of {', '.join(missing)}")
-
-
-def start_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str]) -> None:
-    """Give the organization a publisher with the two tables that a guide shows."""
-    text = read_page(guide)
-    for example, actual in replacements.items():
-        text = text.replace(example, actual)
-    target, commands = re.findall(r"(?s)```toml\n(.*?)```", text)[:2]
-    team.add_publisher(target)
-    with (team.computer("publisher") / ".quorumseal/agent.toml").open("a") as settings:
-        settings.write(f"\n{commands}")
-    with (team.computer("publisher") / "agent.log").open("w") as log:
-        team.spawn("publisher", "agent run", stdout=log, stderr=log)
-
-
-def wait_for(team: ProcessOrg, outcome: str, *, number: int = 0) -> None:
-    """Wait until the publisher reports the result with this index, which must start with ``outcome``."""
-    home = team.computer("publisher")
-    results = "Delivered|is withdrawn|Could not|Did not|may still be"
-    found = eventually(lambda: re.findall(results, (home / "agent.log").read_text())[number:])
-    logs = [path.read_text() for path in (home / "agent.log", *home.glob(".quorumseal/publish/*/output.log"))]
-    assert found[0] == outcome, "\n".join(logs)
-    assert PASSWORD not in "".join(logs)
 
 
 def revoke(team: ProcessOrg) -> None:
