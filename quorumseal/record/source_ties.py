@@ -24,9 +24,19 @@ from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import fill_seats
 from quorumseal.kernel.statements import Approval, Decision, Request
 from quorumseal.record.attachment_reader import AttachmentSet
-from quorumseal.record.finding_types import FILE_LISTS, FILES_MISSING, IMAGE_NOT_INSPECTED, Finding
+from quorumseal.record.finding_types import (
+    FILE_LISTS,
+    FILES_MISSING,
+    IMAGE_NOT_INSPECTED,
+    NOT_REBUILT,
+    PROVENANCE,
+    Finding,
+    critical,
+    warning,
+)
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.statements.image_file_split import files_in, images_in
+from quorumseal.statements.policy_settings import PolicySettings, settings_of
 from quorumseal.statements.sbom_files import exempt_sboms_in
 
 _GAPS: Final = (*FILE_LISTS, IMAGE_NOT_INSPECTED, FILES_MISSING, "unreadable")
@@ -48,6 +58,19 @@ class SkippedRebuilders(Frozen):
 
     problem: RebuildProblem
     names: tuple[str, ...]
+
+    @property
+    def finding(self) -> Finding:
+        """The warning about such an emergency."""
+        names = " and ".join(self.names)
+        if self.problem is RebuildProblem.REJECTED:
+            return critical(NOT_REBUILT, f"This emergency overrules the rejection of these files by {names}")
+
+        skips = f"This emergency skips {names}"
+        if self.problem is RebuildProblem.OTHER_FILES:
+            return critical(NOT_REBUILT, f"{skips}, which decided on other files for this version")
+        advice = "Do not assume an outage. Ask whether the independent build matches"
+        return warning(NOT_REBUILT, f"{skips}, which had not approved these files. {advice}")
 
 
 class SourceTies(Frozen):
@@ -105,10 +128,12 @@ class VersionDecisions:
     def find_ties(self, request: Request, policy: Policy, attached: AttachmentSet) -> SourceTies:
         """Return what ties the files of a request, or of a draft, to their source."""
         requesters = request.requesters | self._requesters
+        has_source = _has_source(policy, request.product)
         reports = {}
         for name, decision in self._find_last_decisions(request).items():
             if isinstance(decision, Approval) and name not in requesters:
-                reports[name] = attached.findings(decision)
+                findings = attached.findings(decision)
+                reports[name] = tuple(found for found in findings if has_source or found.code != PROVENANCE)
 
         decisions = self._list_decisions(request)
         sboms = exempt_sboms_in(request, policy)
@@ -131,7 +156,7 @@ class VersionDecisions:
             return SkippedRebuilders(problem=RebuildProblem.REJECTED, names=tuple(sorted(rejecting)))
 
         undecided = rebuilders - approving
-        if not _are_needed(undecided, rebuilders, request, policy):
+        if not self._are_needed(undecided, request, policy):
             return None
         if misled := undecided & self._signers:
             return SkippedRebuilders(problem=RebuildProblem.OTHER_FILES, names=tuple(sorted(misled)))
@@ -151,14 +176,21 @@ class VersionDecisions:
                 last[signed.decision.signer] = signed.decision
         return last
 
+    def _are_needed(self, undecided: Set[str], request: Request, policy: Policy) -> bool:
+        """Return whether these rebuilders would fill a seat of the release rule that nobody else can fill."""
+        rule = policy.find_rule(Action.RELEASE, request.product)
+        if rule is None or not undecided:
+            return False
 
-def _are_needed(undecided: Set[str], rebuilders: Set[str], request: Request, policy: Policy) -> bool:
-    """Return whether these rebuilders would fill a seat of the release rule that nobody else can fill."""
-    rule = policy.find_rule(Action.RELEASE, request.product)
-    if rule is None or not undecided:
-        return False
+        requesters = request.requesters | self._requesters
+        people = policy.persons if rule.requester_counts else policy.persons - requesters
+        eligible = people | list_rebuilders(policy, request.product)
+        everyone = {signer.name: signer.roles for signer in policy.signers if signer.name in eligible}
+        others = {name: roles for name, roles in everyone.items() if name not in undecided}
+        return len(fill_seats(rule.quorum, others)) < len(fill_seats(rule.quorum, everyone))
 
-    people = policy.persons if rule.requester_counts else policy.persons - request.requesters
-    everyone = {signer.name: signer.roles for signer in policy.signers if signer.name in people | rebuilders}
-    others = {name: roles for name, roles in everyone.items() if name not in undecided}
-    return len(fill_seats(rule.quorum, others)) < len(fill_seats(rule.quorum, everyone))
+
+def _has_source(policy: Policy, product: str) -> bool:
+    """Return whether the policy names a repository, without which no provenance can be verified."""
+    settings = settings_of(policy)
+    return isinstance(settings, PolicySettings) and settings.source_of(product) is not None

@@ -18,7 +18,7 @@ from quorumseal.record.finding_types import (
     SOME_LOCAL,
     Finding,
 )
-from quorumseal.record.request_summary import SharedFinding
+from quorumseal.record.request_summary import RequestRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.source_ties import RebuildProblem, SourceTies, has_gap
 from quorumseal.terminal.formatting import names_text
@@ -59,7 +59,7 @@ def describe_ties(
         line = TieLine(Severity.CLAIM, f"An independent build matches, according to {names_text(matching)}.")
     elif any(finding.code == PROVENANCE and finding.severity is Severity.PROVED for finding in local):
         line = TieLine(Severity.PROVED, "Verified provenance ties the files to the source.")
-    elif verifiers := _list_reporters(reports, PROVENANCE):
+    elif not local and (verifiers := _list_reporters(reports, PROVENANCE)):  # A review checks for itself.
         text = f"Verified provenance ties the files to the source, according to {names_text(verifiers)}."
         line = TieLine(Severity.CLAIM, text)
     else:
@@ -70,6 +70,16 @@ def describe_ties(
             line.severity, f"{line.text} There is no approval from {names_text(ties.skipped.names, 'or')}."
         )
     return line
+
+
+def describe_shown_ties(requests: Sequence[RequestRecord]) -> TieLine | None:
+    """Return one line for a screen with several requests, so that a decoy cannot vouch for other files."""
+    lines = {describe_ties(request.ties) for request in requests if request.action.releases}
+    if len(lines) <= 1:
+        return next(iter(lines), None)
+    return TieLine(
+        Severity.UNKNOWN, "The requests have different files. Each review says what ties them to the source."
+    )
 
 
 def _list_reporters(reports: Mapping[str, Sequence[Finding]], code: str) -> list[str]:
@@ -110,9 +120,13 @@ def _list_local_copies(ties: SourceTies, findings: Sequence[Finding]) -> set[str
 def describe_own_ties(ties: SourceTies, viewer: str | None, local: Sequence[Finding]) -> TieLine | None:
     """Return the line for a review, which then stands for the local finding ``DOWNLOADED`` too."""
     line = describe_ties(ties, viewer, local)
-    if line and any(finding.code == DOWNLOADED for finding in local):
-        return TieLine(line.severity, f"The downloaded files match the request. {line.text}")
-    return line
+    if line is None or not any(finding.code == DOWNLOADED for finding in local):
+        return line
+
+    sentences = ["The downloaded files match the request.", line.text]
+    if line.severity is Severity.WARNING:
+        sentences.reverse()  # A warning must not start with a reassurance.
+    return TieLine(line.severity, " ".join(sentences))
 
 
 def without_copies(

@@ -135,7 +135,10 @@ def _stop_kind(statement: Statement, subject: Request | Veto | None) -> StopKind
     if isinstance(statement, Veto):
         return StopKind.VETO
     if isinstance(statement, Rejection):
-        return StopKind.CANCELLATION if is_cancellation(statement) else StopKind.REJECTION
+        if is_cancellation(statement):
+            return StopKind.CANCELLATION
+        # A rebuilder rejects without a role. It is no stop, because the rebuilder would reject again.
+        return StopKind.REJECTION if statement.roles else None
 
     if subject is not None and subject.action.releases:
         return None

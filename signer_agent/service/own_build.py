@@ -47,7 +47,12 @@ class OwnBuild:
         self._directory = f"{agent.settings.artifacts}/{request.product}@{request.version}"
         with on_os_error(f"Cannot read {shell_quote(self._directory)}", ""), suppress(FileNotFoundError):
             os.scandir(self._directory).close()
-        self._hashed = find_artifacts(request, (), [self._directory], no_progress)
+
+        self._read_at = time.time()
+        hashed = find_artifacts(request, (), [self._directory], no_progress)
+        # An SBOM has a serial number and a date, so one that the policy exempts may differ.
+        sboms = exempt_sboms_in(request, agent.state.policy)
+        self._hashed = [file for file in hashed if file.matches or file.artifact not in sboms]
 
         images = images_in(request.artifacts)
         if len(set(map(_digest_file_name, images))) < len(images):
@@ -79,7 +84,7 @@ class OwnBuild:
 
         names = _describe_files(sorted(differing.values()))
         changed_at = [_find_last_change(path) for path in differing]
-        if time.time() - max(changed_at) < MIN_QUIET_SECONDS:
+        if self._read_at - max(changed_at) < MIN_QUIET_SECONDS:
             raise _refusal(f"The local build differs in {names}, but may still be running")
         if self._is_repeated() and min(changed_at) < self._ceremony.chain[0].entry.at.timestamp():
             raise _refusal(

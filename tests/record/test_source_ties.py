@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which reports count for a release's files, and when an emergency would skip the rebuilders."""
 
+from datetime import timedelta
+
 import pytest
 
 from quorumseal.record.source_ties import SourceTies, VersionDecisions, list_rebuilders
@@ -125,3 +127,38 @@ def test_a_machine_that_can_request_is_no_rebuilder_and_a_product_without_a_rule
 
     draft = org_with_findings().draft(product="unknown")
     assert VersionDecisions([], frozenset()).find_skipped_rebuilders(draft, POLICY) is None
+
+
+def test_someone_else_cannot_free_the_requesters_seat_by_escalating() -> None:
+    org = org_with_rebuilders(builders="erin")
+    org.escalate(org.submit_request("erin", artifacts=PROGRAMS), "alice")
+    assert skipped(org) == "silent: left right"
+
+
+@pytest.mark.parametrize(("decision", "counts"), [("", (0, 1)), ("approve", (1, 0)), ("reject", (1, 0))])
+def test_the_record_of_an_emergency_has_the_warning_once_whoever_signs_it(
+    decision: str, counts: tuple[int, int]
+) -> None:
+    org = org_with_rebuilders()
+    regular = org.submit_request(artifacts=OTHER_PROGRAMS if decision == "approve" else PROGRAMS)
+    if decision == "approve":
+        approve(org, regular, "left")
+    if decision == "reject":
+        org.reject(regular, "left", "")
+    assert org.record().findings == ()
+
+    emergency = org.submit_request("bob", "break-glass", artifacts=PROGRAMS)
+    record = org.record()
+    assert (record.verdict.critical_count, record.verdict.warning_count) == counts
+
+    (unsigned,) = record.findings
+    approve(org, emergency, "alice", unsigned.finding)
+    assert [shared.signed_by for shared in org.record().findings] == [("alice",)]
+
+
+def test_a_later_veto_is_not_said_to_have_ended_what_the_rebuilders_rejected() -> None:
+    org = org_with_rebuilders(needed=2)
+    org.reject(org.submit_request(artifacts=PROGRAMS), "left", "")
+    org.now += timedelta(minutes=1)
+    org.reject(org.submit_request(artifacts=PROGRAMS), "carol")
+    assert [request.ended_by for request in org.record().requests] == [("left",), ("carol",)]

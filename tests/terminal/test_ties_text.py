@@ -16,15 +16,18 @@ from quorumseal.record.finding_types import (
     warning,
 )
 from quorumseal.record.severity import Severity
+from quorumseal.statements.policy_settings import SourceRepository
 from quorumseal.terminal import layout
 from quorumseal.terminal.record_screen import draw_record, draw_review
 from quorumseal.terminal.ties_text import describe_ties
 from tests.harness.documents import subject
-from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.findings import org_with_findings
+from tests.harness.in_memory_org import SETTINGS, InMemoryOrg
 from tests.harness.rebuilders import (
     BINARY,
     LOCAL_COPIES,
     MATCHING_BUILD,
+    OTHER_PROGRAMS,
     PROGRAMS,
     approve,
     org_with_rebuilders,
@@ -66,7 +69,7 @@ def org() -> InMemoryOrg:
     [
         ("left", MATCHING_BUILD, "claim", "An independent build matches, according to left."),
         ("alice", MATCHING_BUILD, "unknown", NOTHING),
-        ("alice", VERIFIED, "claim", "Verified provenance ties the files to the source, according to alice."),
+        ("alice", VERIFIED, "unknown", NOTHING),
         ("alice", claim(JOB_PROVED, "A CI job made the request"), "unknown", NOTHING),
         ("alice", LOCAL_COPIES, "claim", f"The files {COPIES}"),
         (
@@ -77,7 +80,6 @@ def org() -> InMemoryOrg:
         ),
         ("alice", some_local("unrelated"), "unknown", NOTHING),
         ("bob", LOCAL_COPIES, "unknown", NOTHING),
-        ("bob", VERIFIED, "unknown", NOTHING),
     ],
 )
 def test_the_line_claims_no_more_than_a_signer_other_than_the_requester_has_reported(
@@ -151,3 +153,30 @@ def test_show_has_the_line_and_keeps_a_signed_warning_that_a_review_recomputes(o
     assert "local copies" not in shown
     assert "skips left" in shown
     assert "skips left" not in review(org)
+
+
+def test_a_report_of_provenance_needs_a_source_in_the_policy_and_yields_to_the_readers_review() -> None:
+    source = SourceRepository(product="widget", repository="git.acme.example/widget")
+    org = org_with_findings(notes=replace(SETTINGS, sources=(source,)).to_json())
+    request = approve(org, org.submit_request("bob", artifacts=PROGRAMS), "bob", VERIFIED, BINARY)
+    assert line_of(org) == ("unknown", NOTHING)
+
+    approve(org, request, "alice", VERIFIED)
+    assert line_of(org) == ("claim", "Verified provenance ties the files to the source, according to alice.")
+    assert NOTHING in review(org, BINARY)
+
+
+def test_show_does_not_let_a_newer_decoy_vouch_for_an_emergency_with_other_files() -> None:
+    org = org_with_rebuilders()
+    decoy = approve(org, org.submit_request(artifacts=PROGRAMS), "left", MATCHING_BUILD, BINARY)
+    org.submit_request("bob", "break-glass", artifacts=OTHER_PROGRAMS)
+    org.escalate(decoy, "rita")
+    shown = render(lambda screen: draw_record(screen, org.record(), CAROL))
+    assert "The requests have different files" in shown
+    assert "build matches," not in shown
+
+
+def test_a_rejection_comes_before_the_matching_download(org: InMemoryOrg) -> None:
+    org.reject(org.submit_request(artifacts=PROGRAMS), "left", "")
+    text = review(org, unchecked(DOWNLOADED, "They were not compared with a local build"))
+    assert text.endswith("! left rejected these files. The downloaded files match the request.")

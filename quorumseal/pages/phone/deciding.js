@@ -242,7 +242,7 @@ function showOutcome(task, decided) {
   }
   const {state} = task.reported
   showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`,
-    ...drawEmergency(task), ...drawTwin(task), ...drawVetoers(task), verdict(...STATES[state]), ...drawDecisions(task))
+    ...drawSkippedRebuilders(task), ...drawEmergency(task), ...drawTwin(task), ...drawVetoers(task), verdict(...STATES[state]), ...drawDecisions(task))
   setStatus(`This status is reported by ${COORDINATOR_HOST}. This phone cannot verify it.`)
   if (state == 'open') offer('View the request again', () => showRequest(task))
   if (state == 'needs-witness') awaitWitness(task, decided)

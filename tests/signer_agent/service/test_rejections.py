@@ -4,13 +4,17 @@
 import os
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from io import StringIO
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from quorumseal.artifacts.local_copies import find_artifacts
 from quorumseal.frozen import replace
+from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import REJECTED_BY_MACHINE, Finding, warning
 from quorumseal.replay.vetoes import list_vetoes
@@ -65,15 +69,21 @@ class Team:
         return {finding.code: finding for finding in review.warnings}
 
 
-@pytest.fixture
-def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Team]:
-    monkeypatch.setattr(own_build, "MIN_QUIET_SECONDS", 0)
-    release = rule("release", (*QUORUM, need("builders")), REQUESTER_ROLES, veto=names("builders"))
+@contextmanager
+def open_team(tmp_path: Path, builders: RoleRequirement) -> Iterator[Team]:
+    release = rule("release", (*QUORUM, builders), REQUESTER_ROLES, veto=names("builders"))
     machines = [signer(name, "builders", machine=True) for name in ("ci", "spare")]
     changes = {"rules": (release, *POLICY.rules[1:]), "signers": (*POLICY.signers[:-1], *machines)}
     with open_agent_factory(tmp_path, **changes) as agents:
         agents.org.signs_findings = True
         yield Team(agents)
+
+
+@pytest.fixture
+def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Team]:
+    monkeypatch.setattr(own_build, "MIN_QUIET_SECONDS", 0)
+    with open_team(tmp_path, need("builders")) as opened:
+        yield opened
 
 
 def test_a_mismatch_is_rejected_by_name_without_a_veto_even_if_the_request_has_more_files(team: Team) -> None:
@@ -202,3 +212,40 @@ def test_a_rebuilder_without_the_previous_release_signs_no_warning(team: Team) -
     signed = team.agents.synced("alice").records([("widget", "1.0")])[0].findings
     assert {shared.finding.code for shared in signed} == {"rebuilt", "same-bytes", "baseline-missing"}
     assert not any(shared.finding.is_warning for shared in signed)
+
+
+def test_a_rejection_that_a_cancellation_overtakes_does_not_block_the_corrected_request(team: Team) -> None:
+    team.build(HONEST)
+    first = team.request(HOSTILE)
+    agent = team.agents.synced("ci")
+    team.org.cancel(first, "rita")
+    AutoApprover(Screen(StringIO())).approve_matching(agent)
+
+    team.request(HONEST)
+    assert "Approved" in team.run()
+
+
+def test_a_file_that_is_finished_while_others_are_hashed_is_not_rejected(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def hash_slowly(*arguments: Any) -> object:
+        hashed = find_artifacts(*arguments)
+        team.build(HONEST)
+        return hashed
+
+    team.request(HONEST)
+    team.build(HONEST | {"linux": b""})
+    monkeypatch.setattr(own_build, "find_artifacts", hash_slowly)
+    assert "may still be running" in team.run()
+
+
+@pytest.mark.parametrize("is_exempt", [True, False])
+def test_only_an_exempt_sbom_may_differ(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_exempt: bool
+) -> None:
+    monkeypatch.setattr(own_build, "MIN_QUIET_SECONDS", 0)
+    builders = replace(need("builders"), checks=names("sbom" if is_exempt else ""))
+    with open_team(tmp_path, builders) as team:
+        team.build(HONEST | {"bom.cdx.json": b"3"})
+        team.request(HONEST | {"bom.cdx.json": b"4"})
+        assert ("Rejected" in team.run()) != is_exempt

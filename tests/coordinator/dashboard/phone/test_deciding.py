@@ -248,6 +248,8 @@ def test_a_phone_shows_that_an_emergency_skips_the_rebuilder_although_nobody_sig
         regular = acme.submit_request()
         phone.open(regular)
         assert "rebuilder" not in phone.words
+        phone.open(acme.approve(regular, "alice bob"))
+        phone.tap("Approve", "You approved")
 
         emergency = acme.submit_request("break-glass", regular.version, escalates=regular.digest)
         for request in regular, acme.approve(emergency, "alice bob"):
