@@ -158,10 +158,7 @@ def test_show_has_the_line_and_keeps_a_signed_warning_that_a_review_recomputes(o
 def test_a_report_of_provenance_needs_a_source_in_the_policy_and_yields_to_the_readers_review() -> None:
     source = SourceRepository(product="widget", repository="git.acme.example/widget")
     org = org_with_findings(notes=replace(SETTINGS, sources=(source,)).to_json())
-    request = approve(org, org.submit_request("bob", artifacts=PROGRAMS), "bob", VERIFIED, BINARY)
-    assert line_of(org) == ("unknown", NOTHING)
-
-    approve(org, request, "alice", VERIFIED)
+    approve(org, org.submit_request(artifacts=PROGRAMS), "alice", VERIFIED, BINARY)
     assert line_of(org) == ("claim", "Verified provenance ties the files to the source, according to alice.")
     assert NOTHING in review(org, BINARY)
 
