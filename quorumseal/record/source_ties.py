@@ -64,13 +64,13 @@ class SkippedRebuilders(Frozen):
         """The warning about such an emergency."""
         names = " and ".join(self.names)
         if self.problem is RebuildProblem.REJECTED:
-            return critical(NOT_REBUILT, f"This emergency overrules the rejection of these files by {names}")
+            return critical(NOT_REBUILT, f"The files of this emergency were rejected by {names}")
 
         skips = f"This emergency skips {names}"
         if self.problem is RebuildProblem.OTHER_FILES:
             return critical(NOT_REBUILT, f"{skips}, which decided on other files for this version")
         advice = "Do not assume an outage. Ask whether the independent build matches"
-        return warning(NOT_REBUILT, f"{skips}, which had not approved these files. {advice}")
+        return warning(NOT_REBUILT, f"{skips}, which has no valid approval of these files. {advice}")
 
 
 class SourceTies(Frozen):
@@ -117,7 +117,6 @@ class VersionDecisions:
         releases = [ceremony for ceremony in ceremonies if ceremony.request.action.releases]
         self._distrusted = distrusted
         self._requesters = {name for ceremony in releases for name in ceremony.request.requesters}
-        self._signers = {signed.decision.signer for ceremony in releases for signed in ceremony.decisions}
 
         self._by_files = defaultdict[frozenset[Subject], dict[int, SignedDecision]](dict)
         for ceremony in releases:
@@ -158,9 +157,17 @@ class VersionDecisions:
         undecided = rebuilders - approving
         if not self._are_needed(undecided, request, policy):
             return None
-        if misled := undecided & self._signers:
+
+        if misled := undecided & self._find_signers_of_other_files(request):
             return SkippedRebuilders(problem=RebuildProblem.OTHER_FILES, names=tuple(sorted(misled)))
         return SkippedRebuilders(problem=RebuildProblem.SILENT, names=tuple(sorted(undecided)))
+
+    def _find_signers_of_other_files(self, request: Request) -> set[str]:
+        signers = set[str]()
+        for files, by_position in self._by_files.items():
+            if files != frozenset(request.artifacts):
+                signers.update(signed.decision.signer for signed in by_position.values())
+        return signers
 
     def _list_decisions(self, request: Request) -> list[SignedDecision]:
         """Return the decisions on a release's files in the order of the log. A stop has no ties."""

@@ -18,7 +18,8 @@ from quorumseal.record.finding_types import (
     SOME_LOCAL,
     Finding,
 )
-from quorumseal.record.request_summary import RequestRecord, SharedFinding
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.source_ties import RebuildProblem, SourceTies, has_gap
 from quorumseal.terminal.formatting import names_text
@@ -72,14 +73,17 @@ def describe_ties(
     return line
 
 
-def describe_shown_ties(requests: Sequence[RequestRecord]) -> TieLine | None:
-    """Return one line for a screen with several requests, so that a decoy cannot vouch for other files."""
-    lines = {describe_ties(request.ties) for request in requests if request.action.releases}
-    if len(lines) <= 1:
-        return next(iter(lines), None)
-    return TieLine(
-        Severity.UNKNOWN, "The requests have different files. Each review says what ties them to the source."
-    )
+def describe_shown_ties(record: ReleaseRecord) -> list[TieLine]:
+    """Return the line of each shown request, so that a decoy can neither vouch for files nor hide a line."""
+    requests = [request for request in record.shown_requests if request.action.releases]
+    lines = {request.digest: describe_ties(request.ties) for request in requests}
+    if len(set(lines.values())) == 1:
+        return [line for line in set(lines.values()) if line]
+    return [
+        TieLine(line.severity, f"For the request {digest[7:19]}: {line.text}")
+        for digest, line in lines.items()
+        if line
+    ]
 
 
 def _list_reporters(reports: Mapping[str, Sequence[Finding]], code: str) -> list[str]:
@@ -130,12 +134,12 @@ def describe_own_ties(ties: SourceTies, viewer: str | None, local: Sequence[Find
 
 
 def without_copies(
-    findings: Iterable[SharedFinding], ties: SourceTies, line: TieLine | None
+    findings: Iterable[SharedFinding], ties: SourceTies, *, has_line: bool
 ) -> list[SharedFinding]:
-    """Omit the findings about the signers' copies that ``line`` sums up, or that only requesters signed."""
+    """Omit the findings about the signers' copies that the line sums up, or that only requesters signed."""
     kept = []
     for shared in findings:
         is_about_copies = shared.finding.code in _ABOUT_COPIES and not shared.finding.is_warning
-        if not is_about_copies or not (line or ties.requesters.issuperset(shared.signed_by)):
+        if not is_about_copies or not (has_line or ties.requesters.issuperset(shared.signed_by)):
             kept.append(shared)
     return kept

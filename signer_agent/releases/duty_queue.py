@@ -39,6 +39,7 @@ def run_queue(
     for number, release in enumerate(queue, start=1):
         if number > 1:
             screen.line()
+            screen.forget_warnings()  # The previous release may have been skipped before its prompt.
             context.agent.sync()  # A colleague may have objected during the previous review.
         screen.line(f"Release {number} of {len(queue)}: {release}. Canceling at the prompt skips it.")
 

@@ -65,7 +65,7 @@ def test_a_block_removes_a_rebuilders_approval_but_not_its_rejection() -> None:
     request = approve(org, org.submit_request(artifacts=PROGRAMS), "left", MATCHING_BUILD)
     org.block("left", "left")
     assert ties_of(org).reports == {}
-    assert skipped(org) == "other-files: left"
+    assert skipped(org) == "silent: left right"
 
     org.reject(request, "right", "")
     org.block("right", "right")

@@ -163,14 +163,18 @@ def test_a_report_of_provenance_needs_a_source_in_the_policy_and_yields_to_the_r
     assert NOTHING in review(org, BINARY)
 
 
-def test_show_does_not_let_a_newer_decoy_vouch_for_an_emergency_with_other_files() -> None:
+def test_a_newer_decoy_neither_vouches_for_other_files_nor_hides_their_warnings() -> None:
     org = org_with_rebuilders()
-    decoy = approve(org, org.submit_request(artifacts=PROGRAMS), "left", MATCHING_BUILD, BINARY)
-    org.submit_request("bob", "break-glass", artifacts=OTHER_PROGRAMS)
-    org.escalate(decoy, "rita")
-    shown = render(lambda screen: draw_record(screen, org.record(), CAROL))
-    assert "The requests have different files" in shown
-    assert "build matches," not in shown
+    org.reject(org.submit_request("alice", artifacts=OTHER_PROGRAMS), "left", "")
+    hostile = org.submit_request("bob", "break-glass", artifacts=OTHER_PROGRAMS)
+    honest = approve(org, org.submit_request(artifacts=PROGRAMS), "left", MATCHING_BUILD, BINARY)
+    decoy = org.escalate(honest, "rita")
+
+    shown = " ".join(render(lambda screen: draw_record(screen, org.record(), CAROL)).split())
+    assert "✗ The files of this emergency were rejected by left" in shown
+    assert f"! For the request {hostile.digest[7:19]}: left rejected these files." in shown
+    assert f"For the request {decoy.digest[7:19]}: An independent build matches" in shown
+    assert org.record().verdict.critical_count == 1
 
 
 def test_a_rejection_comes_before_the_matching_download(org: InMemoryOrg) -> None:
