@@ -64,6 +64,8 @@ _FORBIDDEN = 403
 _NOT_FOUND = 404
 _PRECONDITION_FAILED = 412
 _HARBOR_POLICY: Final = "PROJECTPOLICYVIOLATION"
+_UNKNOWN_MANIFEST: Final = ("MANIFEST_UNKNOWN", "NAME_UNKNOWN", "NOT_FOUND")
+"""The OCI error codes for a manifest or a repository that does not exist, and Harbor's code for both."""
 _UNSUPPORTED_STATUSES: Final = (400, 404, 405, 406, 501)
 _NEXT: Final = re.compile(r'<([^<>]+)>[^<]*rel *= *"?next', re.IGNORECASE)
 _MAX_REDIRECTS: Final = 5
@@ -180,7 +182,8 @@ class Repository:
     def lacks_manifest(self, digest: str) -> bool:
         """Return whether the registry says that it has no such manifest. A proxy's bare 404 is not enough."""
         response = self._call("GET", f"manifests/{digest}", {"Accept": MANIFEST_TYPES})
-        return response.status == _NOT_FOUND and bool(self._read_explanation(response))
+        code, _, _ = self._read_explanation(response).partition(":")
+        return response.status == _NOT_FOUND and code in _UNKNOWN_MANIFEST
 
     def fetch_blob(self, digest: str, max_bytes: int = MAX_MANIFEST_BYTES) -> bytes:
         """Download a small blob, such as an image configuration, and check it against its digest."""

@@ -6,7 +6,7 @@ matches the image's digest and name, and has the kernel apply rule V6 to the ima
 case covers that matching.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Final, TypeAlias
 
@@ -77,8 +77,7 @@ def _verify_with_any_bundle(
 
     Anyone with push access can attach arbitrary data to an image, so each bundle is verified separately.
     """
-    attached = fetch_attachments(repository, digest, BUNDLE_TYPE)
-    bundles: Iterable[bytes] = (data for data in attached if _may_list(data, digest))
+    bundles: Iterable[bytes] = _fetch_bundles(repository, digest)
     if options.bundle is not None:
         with explaining(organization=context.trust.organization, document=options.bundle):
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
@@ -92,11 +91,30 @@ def _verify_with_any_bundle(
         try:
             return _verify_with_bundle(data, address, digest, context, options)
         except UserFacingError as failure:
-            # An invalid attachment must not hide the error that says that the release was revoked.
-            is_revocation = exit_code_of(failure.code) is ExitCode.REVOKED
-            if is_revocation or not error.code.startswith("release."):
-                error = failure
+            error = max(failure, error, key=_relevance)
     raise error
+
+
+def _relevance(error: UserFacingError) -> tuple[bool, bool, bool]:
+    """Rank a revocation first, and an invalid attachment or the bundle of another version last."""
+    is_about_release = error.code.startswith("release.")
+    is_about_version = is_about_release and error.code != "release.other"
+    return exit_code_of(error.code) is ExitCode.REVOKED, is_about_version, is_about_release
+
+
+def _fetch_bundles(repository: Repository, digest: str) -> Iterator[bytes]:
+    try:
+        attached = fetch_attachments(repository, digest, BUNDLE_TYPE)
+        yield from (data for data in attached if _may_list(data, digest))
+    except ImageError as error:
+        if error.code != "image.unknown":
+            raise
+        reason = "its registry lists a bundle for it, but that bundle is gone"
+        next_step = (
+            "A cleanup of the registry can cause this. Ask one of the release's approvers to restore the "
+            'bundle with "quorumseal publish".'
+        )
+        raise ImageError("bundle.missing", reason, next_step) from None
 
 
 def _verify_with_bundle(

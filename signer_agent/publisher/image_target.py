@@ -138,7 +138,7 @@ def withdraw(connect: Connect, address: str, *, moves_latest: bool) -> None:
             failures.append(failure)
 
     if not failures:
-        sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
+        sys.stdout.write(f"Removed what this publisher had attached for the release in {repository}.\n")
 
     # This comes last, so that a registry that hangs on the tag cannot keep the image signed.
     if moves_latest:

@@ -707,3 +707,23 @@ def test_a_failed_repeat_leaves_the_earlier_proofs(publisher: Publisher) -> None
     assert publisher.run() == 1
     assert publisher.attached(request) == (1, 1, 0, 1)
     assert publisher.verify("1.0") == "1.0"
+
+
+def test_an_image_whose_bundle_is_gone_is_refused_until_it_is_delivered_again(publisher: Publisher) -> None:
+    publisher.release()
+    assert publisher.run() == 0
+    del publisher.registry.blobs[digest_of(Path("widget@1.0.quorumseal.json").read_bytes())]
+    assert publisher.verify("1.0") == "bundle.missing"
+
+    assert publisher.run() == 0
+    assert publisher.verify("1.0") == "1.0"
+
+
+def test_the_unchanged_image_of_an_emergency_gets_the_emergencys_error(publisher: Publisher) -> None:
+    image = publisher.release().artifacts
+    assert publisher.run() == 0
+    publisher.site.commit("1.1", image, Action.BREAK_GLASS)
+    assert publisher.run("1.1") == 0
+    publisher.site.commit("1.2", image)
+    assert publisher.run("1.2") == 0
+    assert publisher.verify("1.1", "--version", "1.1") == "release.provisional"

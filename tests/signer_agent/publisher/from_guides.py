@@ -25,7 +25,7 @@ def start_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str]) 
 def wait_for(team: ProcessOrg, outcome: str, *, number: int = 0) -> None:
     """Wait until the publisher reports the result with this index, which must start with ``outcome``."""
     home = team.computer("publisher")
-    results = "Delivered|is withdrawn|Could not|Did not|may still be"
+    results = "Delivered|is withdrawn|Removed what|Could not|Did not|may still be"
     found = eventually(lambda: re.findall(results, (home / "agent.log").read_text())[number:])
     logs = [path.read_text() for path in (home / "agent.log", *home.glob(".quorumseal/publish/*/output.log"))]
     assert found[0] == outcome, "\n".join(logs)

@@ -18,7 +18,7 @@ from tests.docs.guide import Guide, read_page
 from tests.harness.enforcement_policies import podman_policy
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.ports import free_address
-from tests.harness.process_org import ProcessOrg
+from tests.harness.process_org import CommandResult, ProcessOrg
 from tests.harness.skopeo import has_usable_skopeo
 from tests.harness.threshold_org import ThresholdOrg
 from tests.release_key.harness import set_up_release_key
@@ -40,10 +40,18 @@ def require(*programs: str) -> None:
         pytest.skip(f"a release through the publisher, for lack of {', '.join(missing)}")
 
 
-def revoke(team: ProcessOrg) -> None:
+def log_in(team: ProcessOrg, host: str) -> None:
+    """Give every computer except the coordinator's a login for the registry."""
+    login = {"auths": {host: {"auth": b64encode(f"acme:{PASSWORD}".encode()).decode()}}}
+    for machine in ("alice", "bob", "carol", "runner", "publisher", "consumer"):
+        (team.computer(machine) / ".docker").mkdir()
+        (team.computer(machine) / ".docker/config.json").write_text(json.dumps(login))
+
+
+def revoke(team: ProcessOrg, *, earlier_results: int = 1) -> None:
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
     team.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
-    wait_for(team, "is withdrawn", number=1)
+    wait_for(team, "Removed what", number=earlier_results)
 
 
 @pytest.fixture(params=["crane", pytest.param("docker-registry", marks=pytest.mark.deep("extended"))])
@@ -56,7 +64,7 @@ def host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     (directory / "htpasswd").write_text(HTPASSWD)
     settings = {
         "version": "0.1",
-        "storage": {"inmemory": {}, "delete": {"enabled": True}},
+        "storage": {"filesystem": {"rootdirectory": str(directory / "data")}, "delete": {"enabled": True}},
         "http": {"addr": address},
         "auth": {"htpasswd": {"realm": "acme", "path": str(directory / "htpasswd")}},
     }
@@ -77,11 +85,7 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     team: ProcessOrg, host: str, issuer: FakeOidcIssuer
 ) -> None:
     require("cosign")
-    login = {"auths": {host: {"auth": b64encode(f"acme:{PASSWORD}".encode()).decode()}}}
-    # The coordinator has no login.
-    for machine in ("alice", "bob", "carol", "runner", "publisher", "consumer"):
-        (team.computer(machine) / ".docker").mkdir()
-        (team.computer(machine) / ".docker/config.json").write_text(json.dumps(login))
+    log_in(team, host)
     set_up_release_key(team)
     start_publisher(team, IMAGE_GUIDE, {"registry.acme.example": host})
     address = add_job(team, issuer)
@@ -208,3 +212,54 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
 
     revoke(team)
     assert not release.exists()
+
+
+@pytest.mark.deep("extended")
+@pytest.mark.parametrize("host", ["docker-registry"], indirect=True)
+def test_a_garbage_collection_needs_no_repair_in_the_registry(
+    team: ProcessOrg, host: str, tmp_path: Path
+) -> None:
+    def release(version: str) -> None:
+        team.run("alice", f"request widget@{version} --image {staged} --yes")
+        for name in "bob", "carol":
+            team.run(name, f"approve widget@{version} --yes")
+
+    def collect_garbage() -> None:
+        check(
+            team, "alice", f"docker-registry garbage-collect --delete-untagged {tmp_path}/registry/config.yml"
+        )
+
+    def verify(version: str) -> CommandResult:
+        return shell(
+            team, "consumer", f"quorumseal verify --image {host}/widget:{version} --trust trust.json"
+        )
+
+    require("cosign")
+    log_in(team, host)
+    set_up_release_key(team)
+    start_publisher(team, IMAGE_GUIDE, {"registry.acme.example": host})
+    team.allow_registry(host, "alice", "bob", "carol")
+    staged = f"{host}/staging/widget:build-417"
+    (team.computer("alice") / "layer.tar").write_bytes(tar(entry("data.txt", "Unchanged.")))
+    check(team, "alice", f"crane append --oci-empty-base -f layer.tar -t {staged}")
+    check(team, "alice", f"crane mutate --user 1000 --set-platform linux/amd64 {staged}")
+    release("1.0")
+    wait_for(team, "Delivered")
+    team.publish("--status")
+
+    collect_garbage()
+    refused = verify("1.0")
+    assert refused.code == "bundle.missing"
+    assert "that bundle is gone" in refused.text
+    team.run("alice", "publish widget@1.0 --yes")
+    wait_for(team, "Delivered", number=1)
+    assert verify("1.0").exit == 0
+
+    collect_garbage()
+    release("1.1")
+    wait_for(team, "Delivered", number=2)
+    assert verify("1.1").exit == 0
+
+    collect_garbage()
+    revoke(team, earlier_results=3)
+    assert verify("1.0").exit != 0
