@@ -562,6 +562,22 @@ def test_the_fallback_for_latest_is_the_highest_version_that_is_delivered_and_va
     assert fallback.request.version == "10.0"
 
 
+def test_latest_skips_a_release_with_a_late_veto_but_not_one_that_a_single_member_has_paused() -> None:
+    def fallback_version() -> str | None:
+        fallback = find_fallback(INDEX, org.state, org.store, at=org.now)
+        return fallback.request.version if fallback else None
+
+    org = publishing_org()
+    for version in "0.9", "1.0":
+        report(org, org.release(version), "started delivered")
+    org.submit_request(action="revoke")
+    org.block("alice", "alice")
+    assert fallback_version() == "1.0"
+
+    org.force("note", org.signed_veto().to_json())
+    assert fallback_version() == "0.9"
+
+
 def test_a_stolen_key_pauses_delivery_only_until_it_is_blocked() -> None:
     org = publishing_org()
     request = org.release()
