@@ -30,6 +30,12 @@ def find_directory(commands: TargetCommands) -> Path | None:
     return None
 
 
+def needs_signing_host(commands: TargetCommands) -> bool:
+    """Return whether a target's command has the files signed for their platform before it delivers them."""
+    program, *arguments = commands.command
+    return Path(program).name == "quorumseal-target" and arguments[:1] == ["signed"]
+
+
 def serve(context: AgentContext, stop: threading.Event) -> None:
     """Keep the record current. This needs its own thread, because a network file system can hang."""
     while not stop.is_set():

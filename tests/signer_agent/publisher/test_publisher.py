@@ -396,6 +396,21 @@ def test_doctor_reports_what_would_keep_a_target_from_working(site: PublisherHar
             assert result == f"The program {program} for the target index cannot be run"
 
 
+@pytest.mark.parametrize(("kind", "break_glass"), [("signed", True), ("signed", False), ("directory", True)])
+def test_doctor_warns_if_a_target_expects_emergencies_that_the_signing_host_refuses(
+    site: PublisherHarness, kind: str, break_glass: bool
+) -> None:
+    org = site.agents.org
+    targets = tuple(replace(target, break_glass=break_glass or None) for target in org.settings.targets or ())
+    org.change(notes=replace(org.settings, targets=targets).to_json())
+    commands = TargetCommands(command=("quorumseal-target", kind, "files"))
+    site.home.write_settings(replace(site.home.read_settings(), publish={"index": commands}))
+
+    results = doctor_checks._examine_publisher(site.agents.synced("pub"))
+    is_warned = any("gets no emergency release" in result.message for result in results)
+    assert is_warned == (kind == "signed" and break_glass)
+
+
 @pytest.mark.parametrize("read_only", ["", "widget"])
 def test_doctor_fails_if_only_the_running_publisher_cannot_write_to_a_directory(
     site: PublisherHarness, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, read_only: str
