@@ -154,6 +154,11 @@ def findings_from_files(request: Request, files: LocalArtifacts, policy: Policy)
     if built and not differing and not missing:
         yield _describe_match(built, files)
 
+    has_checksums = any(file.name == "SHA256SUMS" for file in files_in(request.artifacts))
+    if has_checksums and any(request.product in listed.products for listed in policy.release_keys):
+        message = "The release key signs its own SHA256SUMS, which would collide with this one. Leave it out"
+        yield warning("look-alike-name", message)
+
 
 def _describe_match(built: Sequence[HashedFile], files: LocalArtifacts) -> Finding:
     local = [file.artifact.name for file in built if not file.is_downloaded]
