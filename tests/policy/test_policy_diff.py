@@ -6,12 +6,13 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
+from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key
 from quorumseal.messages.formatting import key_text
 from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy, list_keys
 from quorumseal.policy.fingerprints import fingerprint
-from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_diff import compare_policies, is_weaker_rule
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.statements.policy_settings import require_settings
 from tests.harness.documents import names, need, revoked_keys, rule, signer
@@ -40,7 +41,7 @@ def test_an_equivalent_later_policy_has_an_empty_diff() -> None:
     [
         ("{ everyone = 3 }", "{ everyone = 2 }", False),
         ("{ everyone = 2, managers = 1 }", "{ everyone = 2 }", False),
-        ("{ security = 2 }", "{ everyone = 2 }", True),
+        ("{ security = 2 }", "{ everyone = 2 }", False),
         ('veto = ["security", "managers"]', 'veto = ["security"]', False),
         ('security = ["scan", "sbom"] }', 'security = ["scan"] }', False),
         ("waivable = []", 'waivable = ["scan"]', False),
@@ -260,3 +261,22 @@ def test_requiring_an_sbom_for_releases_is_reported_as_an_exemption() -> None:
 
     assert lines(plain, requiring)[-1].startswith("! The sbom check lets a requester")
     assert lines(requiring, requiring) == []
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_weaker"),
+    [
+        ([need("everyone", 2)], [need("engineering"), need("security")], False),
+        ([need("everyone", 2)], [need("security")], True),
+        ([need("everyone", 2)], [need("engineering"), need("scanners")], True),
+        ([need("everyone", 2, "scan")], [need("engineering"), need("security")], True),
+        ([need("everyone"), need("security")], [need("engineering", 2)], True),
+    ],
+)
+def test_naming_the_roles_of_as_many_people_does_not_weaken_a_quorum_of_any_people(
+    old: list[RoleRequirement], new: list[RoleRequirement], is_weaker: bool
+) -> None:
+    people = signer("alice", "engineering everyone"), signer("carol", "security everyone")
+    policy = replace(POLICY, signers=(*people, signer("scanner", "scanners", machine=True)))
+    was, now = (rule("release", tuple(quorum), "everyone") for quorum in (old, new))
+    assert is_weaker_rule(now.action, was, now, policy) == is_weaker
