@@ -61,7 +61,7 @@ EXCEPTION_QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditScope], Iter
         AuditQuery("Warnings that approvers accepted, and their reasons", "request with accepted warnings",
               "requests with accepted warnings",
               f"{REQUEST} accepted_by accepted_warnings approver_reasons findings findings_missing_from",
-              "Approved despite critical findings"),
+              "Approved despite serious warnings"),
         warnings_report.list_warnings,
     ),
     "disagreements": (

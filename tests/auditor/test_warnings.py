@@ -9,7 +9,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.record.attachment_reader import MISSING_FINDINGS
-from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, PREVIOUS_RELEASE, Finding, fact, warning
 from quorumseal.record.severity import Severity
 from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
 from tests.harness.documents import DAY, approval, need, rule, signer
@@ -186,3 +186,34 @@ def test_hostile_text_cannot_hide_or_impersonate_another_approvers_reason(
     assert starts[1] == "» │ carol: I read it"
     assert "✓" not in screen
     assert screen.replace("\n", "").isprintable()
+
+
+def compared_with(version: str) -> Finding:
+    return fact("baseline", PREVIOUS_RELEASE.format(version=version) + "alice and carol")
+
+
+@pytest.mark.parametrize(
+    ("is_revoked", "carols", "code", "severity"),
+    [
+        (True, "0.8", "controlling-file", "fact"),
+        (True, "0.8", "provenance-unverified", "warning"),
+        (True, "0.9", "controlling-file", "warning"),
+        (True, "0.7", "controlling-file", "warning"),
+        (True, "0.8 0.9", "controlling-file", "warning"),
+        (True, "", "controlling-file", "warning"),
+        (False, "0.8", "controlling-file", "warning"),
+    ],
+)
+def test_only_a_baseline_that_changed_in_the_log_explains_other_findings_about_changes(
+    is_revoked: bool, carols: str, code: str, severity: str
+) -> None:
+    org = auditable_org()
+    for version in "0.7", "0.8", "0.9":
+        org.release(version)
+    request = org.submit_request()
+    org.approve(request, "alice", notes=org.decision_notes(compared_with("0.9"), warning(code, "Something")))
+    if is_revoked:
+        org.release("0.9", "revoke")
+    org.approve(request, "carol", notes=org.decision_notes(*map(compared_with, carols.split())))
+    org.cosign_checkpoint()
+    assert [row["severity"] for row in ask(org, "disagreements")] == [severity]

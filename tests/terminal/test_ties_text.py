@@ -171,7 +171,7 @@ def test_a_newer_decoy_neither_vouches_for_other_files_nor_hides_their_warnings(
     decoy = org.escalate(honest, "rita")
 
     shown = " ".join(render(lambda screen: draw_record(screen, org.record(), CAROL)).split())
-    assert "✗ The files of this emergency were rejected by left" in shown
+    assert "From the log ✗ │ The files of this emergency were rejected by left" in shown
     assert f"! For the request {hostile.digest[7:19]}: left rejected these files." in shown
     assert f"For the request {decoy.digest[7:19]}: An independent build matches" in shown
     assert org.record().verdict.critical_count == 1

@@ -287,7 +287,7 @@ def test_vetoed_files_get_a_warning_under_another_version(people: CliOrg, versio
     people.org.submit_request(version=version, artifacts=(subject(),))
     people.build(GOOD)
     refused = people.refused("alice", f"approve widget@{version} {ARTIFACT} --yes")
-    assert "Some of these files were vetoed as widget 1.0" in refused.text
+    assert f"1 file was vetoed as widget 1.0 │ {ARTIFACT}" in refused.text
 
 
 def test_a_released_file_gets_no_warning_because_a_vetoed_version_also_had_it(people: CliOrg) -> None:

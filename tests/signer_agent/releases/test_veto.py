@@ -296,7 +296,8 @@ def test_a_veto_that_is_delayed_past_the_commit_pauses_the_release(people: CliOr
     renamed = org.submit_request(version="1.0.1", artifacts=(subject(content=GOOD),))
     assert find_baseline(people.agent_factory.synced("alice"), renamed) is None
     assert (
-        "were vetoed as widget 1.0" in people.refused("alice", f"approve widget@1.0.1 {ARTIFACT} --yes").text
+        "1 file was vetoed as widget 1.0"
+        in people.refused("alice", f"approve widget@1.0.1 {ARTIFACT} --yes").text
     )
 
 

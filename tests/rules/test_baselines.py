@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests which baseline the log had at an earlier moment."""
+
+import pytest
+
+from quorumseal.kernel.statements import Request
+from quorumseal.rules.baselines import find_baseline_before
+from tests.harness.documents import DAY
+from tests.harness.in_memory_org import InMemoryOrg
+
+
+def baseline_of(org: InMemoryOrg, request: Request) -> str | None:
+    """Return the version of the baseline when the request was logged."""
+    moment = org.ceremony_state_of(request).chain[0]
+    baseline = find_baseline_before(moment, request, org.state, org.store)
+    return baseline.request.version if baseline else None
+
+
+@pytest.mark.parametrize(
+    ("released", "version", "expected"),
+    [
+        ("", "1.0", None),
+        ("1.0.0 1.0.1", "1.0.2", "1.0.1"),
+        ("1.0.0 1.0.1 2.0.0", "1.0.2", "1.0.1"),
+        ("1.0.0 1.1.0 2.0.0", "1.2.0", "1.1.0"),
+        ("2.0.0 3.0.0", "1.0.0", "3.0.0"),
+        ("1.0.0 abc 2.0.0", "1.0.1", "2.0.0"),
+        ("1.0.0 2.0.0", "abc", "2.0.0"),
+    ],
+)
+def test_the_baseline_is_the_last_release_of_the_nearest_series(
+    released: str, version: str, expected: str | None
+) -> None:
+    org = InMemoryOrg()
+    for earlier in released.split():
+        org.release(earlier)
+    assert baseline_of(org, org.submit_request(version=version)) == expected
+
+
+@pytest.mark.parametrize("stop", ["revoke", "hold", "veto"])
+def test_only_an_earlier_stop_changes_the_baseline(stop: str) -> None:
+    org = InMemoryOrg()
+    org.release("0.9")
+    org.release("1.0")
+    before = org.submit_request(version="1.1")
+    if stop == "veto":
+        org.force("note", org.signed_veto().to_json())
+    else:
+        org.release("1.0", stop)
+    after = org.submit_request(version="1.2")
+
+    org.wait(10 * DAY)
+    assert (baseline_of(org, before), baseline_of(org, after)) == ("1.0", "0.9")
+    assert baseline_of(org, org.submit_request(version="1.3")) == ("1.0" if stop == "hold" else "0.9")
+
+
+def test_neither_an_emergency_nor_a_later_release_is_a_baseline() -> None:
+    org = InMemoryOrg()
+    org.release("0.9")
+    org.release("1.0", "break-glass")
+    request = org.submit_request(version="1.2")
+    org.release("1.1")
+    assert baseline_of(org, request) == "0.9"
