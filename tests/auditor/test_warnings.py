@@ -9,7 +9,14 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.record.attachment_reader import MISSING_FINDINGS
-from quorumseal.record.finding_types import COLLEAGUE_WARNED, PREVIOUS_RELEASE, Finding, fact, warning
+from quorumseal.record.finding_types import (
+    BASELINE_MISSING,
+    COLLEAGUE_WARNED,
+    PREVIOUS_RELEASE,
+    Finding,
+    fact,
+    warning,
+)
 from quorumseal.record.severity import Severity
 from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
 from tests.harness.documents import DAY, approval, need, rule, signer
@@ -106,6 +113,21 @@ def test_a_machine_signer_is_labeled_as_such_in_warnings_and_disagreements() -> 
         "disagreements": ["alice, carol, and scanner (machine signer) had different findings for widget@1.0"],
     }
     assert "No reason was recorded for scanner" in check(org).text
+
+
+@pytest.mark.parametrize(("by", "severity"), [("scanner", "fact"), ("carol", "warning")])
+def test_only_a_machine_signer_without_the_previous_release_may_omit_a_warning(
+    by: str, severity: str
+) -> None:
+    signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
+    rules = (rule("release", (*QUORUM, need("scanners")), REQUESTER_ROLES),)
+    org = auditable_org(signers=signers, rules=rules)
+    request = org.submit_request()
+    for name in "alice", "carol", "scanner":
+        finding = warning(BASELINE_MISSING, "The changes are unknown") if name == by else SCRIPT
+        org.approve(request, name, f"{ROLES} scanners", notes=org.decision_notes(finding))
+    org.cosign_checkpoint()
+    assert [row["severity"] for row in ask(org, "disagreements")] == [severity]
 
 
 def test_a_second_approval_without_findings_does_not_erase_an_accepted_warning() -> None:

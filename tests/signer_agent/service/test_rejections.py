@@ -70,8 +70,8 @@ class Team:
 
 
 @contextmanager
-def open_team(tmp_path: Path, builders: RoleRequirement) -> Iterator[Team]:
-    release = rule("release", (*QUORUM, builders), REQUESTER_ROLES, veto=names("builders"))
+def open_team(tmp_path: Path, builders: RoleRequirement, **rule_changes: Any) -> Iterator[Team]:
+    release = rule("release", (*QUORUM, builders), REQUESTER_ROLES, veto=names("builders"), **rule_changes)
     machines = [signer(name, "builders", machine=True) for name in ("ci", "spare")]
     changes = {"rules": (release, *POLICY.rules[1:]), "signers": (*POLICY.signers[:-1], *machines)}
     with open_agent_factory(tmp_path, **changes) as agents:
@@ -121,6 +121,14 @@ def test_a_build_for_an_earlier_request_is_not_rejected_but_a_new_one_is(team: T
     assert "Rejected" in team.run()
 
 
+def test_a_build_that_has_replaced_only_some_files_of_an_earlier_one_is_not_rejected(team: Team) -> None:
+    team.org.cancel(team.request(HONEST), "rita")
+    team.build(HONEST)
+    team.request({"linux": b"3", "macos": b"4"})
+    team.build({"linux": b"unfinished"})
+    assert "is older than this request" in team.run()
+
+
 def test_a_later_decoy_does_not_silence_the_rebuilder(team: Team) -> None:
     team.build(HONEST)
     team.request(HOSTILE)
@@ -151,6 +159,17 @@ def test_a_rebuilder_completes_a_request_that_another_rejected_only_after_a_pers
     seen = team.org.decision_notes(warning(REJECTED_BY_MACHINE, "spare rejected this request"))
     team.org.approve(request, "bob", notes=seen)
     assert "Approved" in team.run()
+
+
+def test_a_requester_whose_approval_counts_cannot_accept_a_rebuilders_rejection(tmp_path: Path) -> None:
+    with open_team(tmp_path, need("builders"), requester_counts=True) as team:
+        team.build(HONEST)
+        request = team.org.approve(team.request(HONEST, by="bob"), "carol")
+        team.org.reject(request, "spare", "")
+
+        seen = team.org.decision_notes(warning(REJECTED_BY_MACHINE, "spare rejected this request"))
+        team.org.approve(request, "bob", notes=seen)
+        assert "Did not approve widget 1.0. spare rejected this request" in team.run()
 
 
 def test_a_rebuilder_leaves_a_persons_rejection_of_the_same_files_to_people(team: Team) -> None:
