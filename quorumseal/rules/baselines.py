@@ -9,10 +9,9 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request, load_ceremony
-from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory, StoredEntry
-from quorumseal.replay.outcome_list import list_revocations
-from quorumseal.replay.vetoes import omitted_vetoes
+from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.release_validity import applicable_revocations
 
 MAX_LAST_RELEASES: Final = 10
@@ -62,17 +61,23 @@ def choose_baseline(version: str, candidates: Iterator[CeremonyState]) -> Ceremo
 
 
 def find_baseline_before(
-    moment: StoredEntry, request: Request, state: LogState, history: LogHistory
+    moment: StoredEntry, ceremony: CeremonyState, state: LogState, history: LogHistory
 ) -> CeremonyState | None:
     """Return the baseline that follows from the approvals, stops, and vetoes before an entry of the log.
 
     A review also skips a release that was never witnessed or depends on a revoked key. This function does
     not, so a caller must not conclude that another baseline was dishonest.
     """
-    revocations = list_revocations(state.inherited, history, moment.position, request.product)
+    request = ceremony.request
+    stops = history.find(index_keys.revocations(request.product))
+    later = {commit.digest for commit in stops if commit.position >= moment.position}
+    revocations = [
+        stop for stop in revocations_of(state, history, request.product) if stop.commit not in later
+    ]
 
     def is_candidate(earlier: Request) -> bool:
-        is_vetoed = any(veto.stored.position < moment.position for veto in omitted_vetoes(earlier, history))
+        vetoes = late_vetoes(earlier, history, ceremony.policy)
+        is_vetoed = any(veto.stored.position < moment.position for veto in vetoes)
         is_stopped = is_vetoed or applicable_revocations(earlier, revocations, at=moment.entry.at)
         return earlier.action is Action.RELEASE and earlier.version != request.version and not is_stopped
 

@@ -6,7 +6,7 @@ matches the image's digest and name, and has the kernel apply rule V6 to the ima
 case covers that matching.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final, TypeAlias
 
@@ -34,6 +34,14 @@ BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
 MAX_VERIFICATION_SECONDS: Final = 20.0
 """The time budget for all registry requests about one image."""
 _IN_REGISTRY: Final = "the bundle in the registry"
+_NO_BUNDLE: Final = (
+    "no bundle for it was found in its registry",
+    "The image may be unreleased or revoked. If you have its bundle, specify the file with --bundle.",
+)
+_BUNDLE_IS_GONE: Final = (
+    "its registry lists a bundle for it, but that bundle is gone",
+    'After a cleanup of the registry, an approver of the release can restore it with "quorumseal publish".',
+)
 
 _ApprovedImage: TypeAlias = tuple[RequestedImage, ImageReference]
 
@@ -77,44 +85,36 @@ def _verify_with_any_bundle(
 
     Anyone with push access can attach arbitrary data to an image, so each bundle is verified separately.
     """
-    bundles: Iterable[bytes] = _fetch_bundles(repository, digest)
+    attached = fetch_attachments(repository, digest, BUNDLE_TYPE)
+    bundles: Iterable[bytes] = (data for data in attached if _may_list(data, digest))
     if options.bundle is not None:
         with explaining(organization=context.trust.organization, document=options.bundle):
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
 
-    error: UserFacingError = ImageError(
-        "bundle.missing",
-        "no bundle for it was found in its registry",
-        "The image may be unreleased or revoked. If you have its bundle, specify the file with --bundle.",
-    )
-    for data in bundles:
-        try:
-            return _verify_with_bundle(data, address, digest, context, options)
-        except UserFacingError as failure:
-            error = max(failure, error, key=_relevance)
-    raise error
-
-
-def _relevance(error: UserFacingError) -> tuple[bool, bool, bool]:
-    """Rank a revocation first, and an invalid attachment or the bundle of another version last."""
-    is_about_release = error.code.startswith("release.")
-    is_about_version = is_about_release and error.code != "release.other"
-    return exit_code_of(error.code) is ExitCode.REVOKED, is_about_version, is_about_release
-
-
-def _fetch_bundles(repository: Repository, digest: str) -> Iterator[bytes]:
+    failures = list[UserFacingError]()
     try:
-        attached = fetch_attachments(repository, digest, BUNDLE_TYPE)
-        yield from (data for data in attached if _may_list(data, digest))
+        for data in bundles:
+            try:
+                return _verify_with_bundle(data, address, digest, context, options)
+            except UserFacingError as failure:
+                failures.append(failure)
     except ImageError as error:
         if error.code != "image.unknown":
             raise
-        reason = "its registry lists a bundle for it, but that bundle is gone"
-        next_step = (
-            "A cleanup of the registry can cause this. Ask one of the release's approvers to restore the "
-            'bundle with "quorumseal publish".'
-        )
-        raise ImageError("bundle.missing", reason, next_step) from None
+        failures.append(ImageError("bundle.missing", *_BUNDLE_IS_GONE))
+
+    raise max(reversed(failures), key=_relevance, default=ImageError("bundle.missing", *_NO_BUNDLE))
+
+
+def _relevance(error: UserFacingError) -> int:
+    """Rank an error, so that neither an invalid attachment nor another version's bundle hides the cause."""
+    if exit_code_of(error.code) is ExitCode.REVOKED:
+        return 4
+    if error.code == "release.other":
+        return 1
+    if error.code.startswith("release."):
+        return 3
+    return 2 if error.code == "bundle.missing" else 0
 
 
 def _verify_with_bundle(

@@ -219,6 +219,7 @@ def compared_with(version: str) -> Finding:
     [
         (True, "0.8", "controlling-file", "fact"),
         (True, "0.8", "provenance-unverified", "warning"),
+        (True, "0.8", "lower-version", "warning"),
         (True, "0.9", "controlling-file", "warning"),
         (True, "0.7", "controlling-file", "warning"),
         (True, "0.8 0.9", "controlling-file", "warning"),
@@ -239,3 +240,14 @@ def test_only_a_baseline_that_changed_in_the_log_explains_other_findings_about_c
     org.approve(request, "carol", notes=org.decision_notes(*map(compared_with, carols.split())))
     org.cosign_checkpoint()
     assert [row["severity"] for row in ask(org, "disagreements")] == [severity]
+
+
+def test_having_no_baseline_explains_no_missing_warning() -> None:
+    org = auditable_org()
+    org.release("0.9")
+    request = org.submit_request()
+    org.approve(request, "alice", notes=org.decision_notes(compared_with("0.9"), warning("new-path", "New")))
+    org.release("0.9", "hold")
+    org.approve(request, "carol", notes=org.decision_notes(fact("no-baseline", "There is none")))
+    org.cosign_checkpoint()
+    assert [row["severity"] for row in ask(org, "disagreements")] == ["warning"]

@@ -4,6 +4,7 @@
 import pytest
 
 from quorumseal.oci.attachment_record import AttachmentRecord
+from quorumseal.oci.image_parser import MAX_MANIFEST_BYTES
 from quorumseal.oci.referrers import push_attachment
 from quorumseal.oci.tagged_lists import FallbackIndex
 from quorumseal.oci.withdrawal import remove_marked
@@ -45,6 +46,7 @@ def first(registry: FakeRegistry) -> str:
         (refusal("DENIED", "not for you", 403), False),
         (Reply(404), False),
         (Reply(503), False),
+        (Reply(body=bytes(MAX_MANIFEST_BYTES + 1)), False),
     ],
 )
 def test_an_entry_is_dropped_only_if_the_registry_clearly_says_that_it_is_gone(

@@ -727,3 +727,11 @@ def test_the_unchanged_image_of_an_emergency_gets_the_emergencys_error(publisher
     publisher.site.commit("1.2", image)
     assert publisher.run("1.2") == 0
     assert publisher.verify("1.1", "--version", "1.1") == "release.provisional"
+
+
+def test_an_entry_that_is_gone_does_not_hide_why_a_bundle_is_refused(publisher: Publisher) -> None:
+    image = digest_text(publisher.release(action=Action.BREAK_GLASS).artifacts[0])
+    assert publisher.run() == 0
+    push_attachment(publisher.registry.repository(), image, BUNDLE_TYPE, b"deleted")
+    del publisher.registry.blobs[digest_of(b"deleted")]
+    assert publisher.verify("1.0") == "release.provisional"

@@ -41,7 +41,7 @@ def test_an_equivalent_later_policy_has_an_empty_diff() -> None:
     [
         ("{ everyone = 3 }", "{ everyone = 2 }", False),
         ("{ everyone = 2, managers = 1 }", "{ everyone = 2 }", False),
-        ("{ security = 2 }", "{ everyone = 2 }", False),
+        ("{ security = 2 }", "{ everyone = 2 }", True),
         ('veto = ["security", "managers"]', 'veto = ["security"]', False),
         ('security = ["scan", "sbom"] }', 'security = ["scan"] }', False),
         ("waivable = []", 'waivable = ["scan"]', False),
@@ -273,10 +273,10 @@ def test_requiring_an_sbom_for_releases_is_reported_as_an_exemption() -> None:
         ([need("everyone"), need("security")], [need("engineering", 2)], True),
     ],
 )
-def test_naming_the_roles_of_as_many_people_does_not_weaken_a_quorum_of_any_people(
+def test_naming_the_roles_of_as_many_people_does_not_weaken_an_emergency_of_any_people(
     old: list[RoleRequirement], new: list[RoleRequirement], is_weaker: bool
 ) -> None:
     people = signer("alice", "engineering everyone"), signer("carol", "security everyone")
     policy = replace(POLICY, signers=(*people, signer("scanner", "scanners", machine=True)))
-    was, now = (rule("release", tuple(quorum), "everyone") for quorum in (old, new))
+    was, now = (rule("break-glass", tuple(quorum), "everyone") for quorum in (old, new))
     assert is_weaker_rule(now.action, was, now, policy) == is_weaker

@@ -11,8 +11,8 @@ from tests.harness.in_memory_org import InMemoryOrg
 
 def baseline_of(org: InMemoryOrg, request: Request) -> str | None:
     """Return the version of the baseline when the request was logged."""
-    moment = org.ceremony_state_of(request).chain[0]
-    baseline = find_baseline_before(moment, request, org.state, org.store)
+    ceremony = org.ceremony_state_of(request)
+    baseline = find_baseline_before(ceremony.chain[0], ceremony, org.state, org.store)
     return baseline.request.version if baseline else None
 
 
