@@ -65,8 +65,8 @@ def find_baseline_before(
 ) -> CeremonyState | None:
     """Return the baseline that follows from the approvals, stops, and vetoes before an entry of the log.
 
-    A review also skips a release that was never witnessed or depends on a revoked key. This function does
-    not, so a caller must not conclude that another baseline was dishonest.
+    A review also skips a release that was never witnessed or depends on a revoked key. The log does not
+    say when a signer learned that, so the caller must check it.
     """
     request = ceremony.request
     stops = history.find(index_keys.revocations(request.product))

@@ -19,7 +19,7 @@ from quorumseal.record.finding_types import (
 )
 from quorumseal.record.severity import Severity
 from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
-from tests.harness.documents import DAY, approval, need, rule, signer
+from tests.harness.documents import DAY, approval, need, revoked_keys, rule, signer
 from tests.harness.findings import BUILT, SCRIPT
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, InMemoryOrg
 
@@ -249,5 +249,20 @@ def test_having_no_baseline_explains_no_missing_warning() -> None:
     org.approve(request, "alice", notes=org.decision_notes(compared_with("0.9"), warning("new-path", "New")))
     org.release("0.9", "hold")
     org.approve(request, "carol", notes=org.decision_notes(fact("no-baseline", "There is none")))
+    org.cosign_checkpoint()
+    assert [row["severity"] for row in ask(org, "disagreements")] == ["warning"]
+
+
+def test_a_baseline_that_depends_on_a_revoked_key_explains_nothing() -> None:
+    org = auditable_org()
+    org.release("0.8", by="bob dan")
+    org.release("0.9")
+    others = tuple(member for member in POLICY.signers if member.name != "dan")
+    org.change(signers=others, revoked_keys=revoked_keys("dan"))
+
+    request = org.submit_request()
+    org.approve(request, "alice", notes=org.decision_notes(compared_with("0.9"), warning("new-path", "New")))
+    org.release("0.9", "hold")
+    org.approve(request, "carol", notes=org.decision_notes(compared_with("0.8")))
     org.cosign_checkpoint()
     assert [row["severity"] for row in ask(org, "disagreements")] == ["warning"]
