@@ -45,7 +45,7 @@ def test_a_review_contacts_no_registry_that_the_approver_has_not_allowed(
     assert f'"oci://{registry.host}/widget"' in shown
 
     _allow(people, "alice", f"oci://{registry.host}/widget")
-    assert "The image matches" in people.run("alice", "review widget@1.0").text
+    assert "The image in the registry matches" in people.run("alice", "review widget@1.0").text
     assert MANIFEST_REQUEST in dict(registry.heard)
 
 

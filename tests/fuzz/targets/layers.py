@@ -23,7 +23,13 @@ from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.formats.decompression import AmbiguousArchiveError
 from signer_agent.inspection.formats.image_layer import read_layer
-from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
+from signer_agent.inspection.inventory import (
+    DEFAULT_DIRECTORY_MODE,
+    ArchiveFormat,
+    ContainedFile,
+    Inventory,
+    Versions,
+)
 from tests.fuzz.target import Target, check_honest
 from tests.fuzz.targets.archives import with_checksums
 from tests.signer_agent.inspection.archives import directory, entry, hard_link, tar, with_field, zstd
@@ -104,7 +110,7 @@ def _check_file_system(layers: list[bytes], files: dict[str, ContainedFile]) -> 
 def read(data: bytes) -> bool:
     compress = _COMPRESSIONS[sum(data[:1]) % len(_COMPRESSIONS)]
     layers = [with_checksums(part) for part in data[1:].split(NEXT_LAYER)[:_MAX_LAYERS]]
-    files = dict[str, ContainedFile]()
+    files = {"/": ContainedFile(size=0, digest="", mode=DEFAULT_DIRECTORY_MODE)}
     history = image_file_system.LayerHistory()
     for number, layer in enumerate(layers):
         with TemporaryFile(buffering=0) as file:
@@ -140,7 +146,7 @@ def seeds() -> Iterator[bytes]:
         directory("etc") + entry("etc/passwd", mode=0o4755),
         entry("a/passwd", pax={"SCHILY.xattr.security.capability": "1", "uid": "1"}),
         entry("a/" + "long" * 30) + entry("b", kind=tarfile.FIFOTYPE),
-        with_field(entry("a/b", kind=tarfile.CHRTYPE), 329, b"0000001\0"),
+        with_field(entry("a/null", kind=tarfile.CHRTYPE), 329, b"0000001\0"),
     ]
     yield from (b"\0" + base + NEXT_LAYER + upper for upper in uppers)
     yield from (bytes([number]) + tar(base) for number in range(len(_COMPRESSIONS)))

@@ -103,7 +103,7 @@ def answers() -> Iterator[bytes]:
         (2, [ok({}, MANIFEST), there, there, made, empty, *pushed]),
         (0, [ok({"manifests": [entry | content]}, INDEX), ok("a")]),
         (3, [missing, missing, listed, attached[0], missing, blocked, empty, deleted, *nothing_left]),
-        (3, [missing, ok({"manifests": [ours, theirs]}, INDEX), made, missing, *nothing_left]),
+        (3, [missing, ok({"manifests": [ours, theirs]}, INDEX), there, made, missing, *nothing_left]),
         (3, [ok({"layers": [ours, theirs]}, MANIFEST), there, made, missing, *search_twice]),
     ):
         yield bytes([call]) + NEXT.join(responses)

@@ -113,7 +113,7 @@ def test_a_script_downloads_a_required_sbom_of_5_mb_and_sees_the_added_component
     [
         (f"{ARTIFACT} {NAME}", [ARTIFACT], ["ci"]),
         (f"{ARTIFACT} {NAME}", [], []),
-        (f"{ARTIFACT} {NAME}", [ARTIFACT, NAME], []),
+        (f"{ARTIFACT} {NAME}", [ARTIFACT, NAME], ["ci"]),
         (f"{ARTIFACT} {NAME} --no-upload", [ARTIFACT], []),
         (NAME, [], []),
     ],
