@@ -48,10 +48,10 @@ def log_in(team: ProcessOrg, host: str) -> None:
         (team.computer(machine) / ".docker/config.json").write_text(json.dumps(login))
 
 
-def revoke(team: ProcessOrg, *, earlier_results: int = 1) -> None:
+def revoke(team: ProcessOrg, outcome: str = "Removed what", *, earlier_results: int = 1) -> None:
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
     team.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
-    wait_for(team, "Removed what", number=earlier_results)
+    wait_for(team, outcome, number=earlier_results)
 
 
 @pytest.fixture(params=["crane", pytest.param("docker-registry", marks=pytest.mark.deep("extended"))])
@@ -210,7 +210,7 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
     assert team.run("consumer", f"{line} --platform-signed --json").json["platform_signed"] == ["widget.exe"]
     team.run("consumer", line, exit_code=3)
 
-    revoke(team)
+    revoke(team, "is withdrawn")
     assert not release.exists()
 
 
