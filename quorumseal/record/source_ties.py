@@ -134,12 +134,13 @@ class VersionDecisions:
                 findings = attached.findings(decision)
                 reports[name] = tuple(found for found in findings if has_source or found.code != PROVENANCE)
 
-        decisions = self._list_decisions(request)
+        reviews = [attached.findings(signed.decision) for signed in self._list_decisions(request)]
         sboms = exempt_sboms_in(request, policy)
+        files = [file for file in files_in(request.artifacts) if file not in sboms]
         return SourceTies(
-            files=tuple(file.name for file in files_in(request.artifacts) if file not in sboms),
+            files=tuple(file.name for file in files),
             images=tuple(image.name for image in images_in(request.artifacts)),
-            has_gap=any(has_gap(attached.findings(signed.decision)) for signed in decisions),
+            has_gap=any(map(has_gap, reviews)),
             requesters=requesters,
             reports=reports,
             rebuilders=list_rebuilders(policy, request.product),

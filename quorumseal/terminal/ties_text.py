@@ -143,3 +143,17 @@ def without_copies(
         if not is_about_copies or not (has_line or ties.requesters.issuperset(shared.signed_by)):
             kept.append(shared)
     return kept
+
+
+def select_shown_findings(record: ReleaseRecord, findings: Iterable[SharedFinding]) -> list[SharedFinding]:
+    """Return the findings for a screen that shows all requests for a version.
+
+    A finding does not name its request, so it could seem to vouch for the files of another one. Therefore,
+    only warnings remain if the requests have different files.
+    """
+    file_sets = {frozenset(request.files) for request in record.shown_requests if request.action.releases}
+    if len(file_sets) > 1:
+        return [shared for shared in findings if shared.finding.is_warning]
+
+    main = record.request(record.main_request)
+    return without_copies(findings, main.ties, has_line=bool(describe_shown_ties(record)))

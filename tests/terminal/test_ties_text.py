@@ -4,6 +4,8 @@
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Subject
+from quorumseal.pages.release import ReleaseView
 from quorumseal.record.finding_types import (
     DOWNLOADED,
     JOB_PROVED,
@@ -175,6 +177,25 @@ def test_a_newer_decoy_neither_vouches_for_other_files_nor_hides_their_warnings(
     assert f"! For the request {hostile.digest[7:19]}: left rejected these files." in shown
     assert f"For the request {decoy.digest[7:19]}: An independent build matches" in shown
     assert org.record().verdict.critical_count == 1
+
+
+@pytest.mark.parametrize("reassurance", [MATCHING_BUILD, LOCAL_COPIES, VERIFIED])
+@pytest.mark.parametrize(("emergency_files", "is_shown"), [(PROGRAMS, True), (OTHER_PROGRAMS, False)])
+def test_only_warnings_are_shown_beside_a_request_with_other_files(
+    reassurance: Finding, emergency_files: tuple[Subject, ...], is_shown: bool
+) -> None:
+    org = org_with_rebuilders()
+    script = warning("install-script", "An install script is new")
+    honest = approve(org, org.submit_request(artifacts=PROGRAMS), "left", reassurance, script)
+    org.submit_request("bob", "break-glass", artifacts=emergency_files)
+    org.escalate(honest, "rita")
+
+    record = org.record()
+    terminal = render(lambda screen: draw_record(screen, record, CAROL))
+    dashboard = [shared.finding.message for shared in ReleaseView(record, org.state).findings]
+    for shown in terminal, dashboard:
+        assert script.message in shown
+        assert (reassurance.message in shown) is is_shown
 
 
 def test_a_rejection_comes_before_the_matching_download(org: InMemoryOrg) -> None:
