@@ -149,11 +149,11 @@ def select_shown_findings(record: ReleaseRecord, findings: Iterable[SharedFindin
     """Return the findings for a screen that shows all requests for a version.
 
     A finding does not name its request, so it could seem to vouch for the files of another one. Therefore,
-    only warnings remain if the requests have different files.
+    nothing reassuring remains if the requests have different files.
     """
+    main = record.request(record.main_request)
     file_sets = {frozenset(request.files) for request in record.shown_requests if request.action.releases}
     if len(file_sets) > 1:
-        return [shared for shared in findings if shared.finding.is_warning]
-
-    main = record.request(record.main_request)
+        cautions = [shared for shared in findings if not shared.finding.is_informational]
+        return without_copies(cautions, main.ties, has_line=True)
     return without_copies(findings, main.ties, has_line=bool(describe_shown_ties(record)))

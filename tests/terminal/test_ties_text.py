@@ -179,14 +179,15 @@ def test_a_newer_decoy_neither_vouches_for_other_files_nor_hides_their_warnings(
     assert org.record().verdict.critical_count == 1
 
 
-@pytest.mark.parametrize("reassurance", [MATCHING_BUILD, LOCAL_COPIES, VERIFIED])
+@pytest.mark.parametrize("reassurance", [MATCHING_BUILD, LOCAL_COPIES, VERIFIED, some_local("linux")])
 @pytest.mark.parametrize(("emergency_files", "is_shown"), [(PROGRAMS, True), (OTHER_PROGRAMS, False)])
-def test_only_warnings_are_shown_beside_a_request_with_other_files(
+def test_nothing_reassuring_is_shown_beside_a_request_with_other_files(
     reassurance: Finding, emergency_files: tuple[Subject, ...], is_shown: bool
 ) -> None:
     org = org_with_rebuilders()
     script = warning("install-script", "An install script is new")
-    honest = approve(org, org.submit_request(artifacts=PROGRAMS), "left", reassurance, script)
+    doubt = unchecked("files-not-examined", "The files were not examined")
+    honest = approve(org, org.submit_request(artifacts=PROGRAMS), "left", reassurance, script, doubt)
     org.submit_request("bob", "break-glass", artifacts=emergency_files)
     org.escalate(honest, "rita")
 
@@ -195,7 +196,19 @@ def test_only_warnings_are_shown_beside_a_request_with_other_files(
     dashboard = [shared.finding.message for shared in ReleaseView(record, org.state).findings]
     for shown in terminal, dashboard:
         assert script.message in shown
+        assert doubt.message in shown
         assert (reassurance.message in shown) is is_shown
+
+
+def test_swapping_the_names_of_files_keeps_their_warnings_and_nothing_else(org: InMemoryOrg) -> None:
+    script = warning("install-script", "An install script is new")
+    first = approve(org, org.submit_request(artifacts=PROGRAMS), "left", MATCHING_BUILD, VERIFIED, script)
+    org.cancel(first, "rita")
+    org.submit_request(artifacts=(subject("linux", b"2"), subject("macos", b"1")))
+
+    original, swapped = org.record().requests
+    assert len(original.findings) == 3
+    assert [shared.finding for shared in swapped.findings] == [script]
 
 
 def test_a_rejection_comes_before_the_matching_download(org: InMemoryOrg) -> None:
