@@ -8,6 +8,8 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.quorum import RoleRequirement
+from quorumseal.kernel.statements import Request
 from quorumseal.record.attachment_reader import MISSING_FINDINGS
 from quorumseal.record.finding_types import (
     BASELINE_MISSING,
@@ -15,6 +17,7 @@ from quorumseal.record.finding_types import (
     PREVIOUS_RELEASE,
     Finding,
     fact,
+    unchecked,
     warning,
 )
 from quorumseal.record.severity import Severity
@@ -26,6 +29,9 @@ from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, 
 WARNED = Finding(code=COLLEAGUE_WARNED, severity=Severity.CRITICAL, message="alice signed with warnings")
 NO_FILES = Finding(code="files-missing", severity=Severity.WARNING, message="1 file is not on this machine")
 REJECTED = Finding(code="rejected", severity=Severity.WARNING, message="bob rejected it")
+NOT_COMPARED = unchecked(BASELINE_MISSING, "The files were not compared with the previous release")
+NEW_PATH = warning("new-path", "A path is new")
+WITH_SCANNER = (*QUORUM, need("scanners"))
 OLDER, NEWER = (
     Finding(code="baseline", severity=Severity.FACT, message=f"Compared with {version}")
     for version in ("0.8", "0.9")
@@ -115,18 +121,49 @@ def test_a_machine_signer_is_labeled_as_such_in_warnings_and_disagreements() -> 
     assert "No reason was recorded for scanner" in check(org).text
 
 
-@pytest.mark.parametrize(("by", "severity"), [("scanner", "fact"), ("carol", "warning")])
-def test_only_a_machine_signer_without_the_previous_release_may_omit_a_warning(
-    by: str, severity: str
-) -> None:
-    signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
-    rules = (rule("release", (*QUORUM, need("scanners")), REQUESTER_ROLES),)
-    org = auditable_org(signers=signers, rules=rules)
-    request = org.submit_request()
-    for name in "alice", "carol", "scanner":
-        finding = warning(BASELINE_MISSING, "The changes are unknown") if name == by else SCRIPT
-        org.approve(request, name, f"{ROLES} scanners", notes=org.decision_notes(finding))
+def org_with_scanners(quorum: tuple[RoleRequirement, ...]) -> InMemoryOrg:
+    scanners = [signer(name, "scanners", machine=True) for name in ("scanner", "spare")]
+    rules = (rule("release", quorum, REQUESTER_ROLES), *POLICY.rules[1:])
+    return auditable_org(signers=(*POLICY.signers, *scanners), rules=rules)
+
+
+def approve_as(org: InMemoryOrg, request: Request, names: str, *findings: Finding) -> None:
+    org.approve(request, names, f"{ROLES} scanners", notes=org.decision_notes(*findings))
     org.cosign_checkpoint()
+
+
+@pytest.mark.parametrize(
+    ("quorum", "reporters", "lacking", "has_baseline", "severity"),
+    [
+        (WITH_SCANNER, "alice carol", "scanner", True, "fact"),
+        (WITH_SCANNER, "alice carol", "scanner", False, "warning"),
+        (WITH_SCANNER, "alice scanner", "carol", True, "warning"),
+        ((need("scanners", 2),), "spare", "scanner", True, "warning"),
+    ],
+)
+def test_only_a_machine_signer_that_lacks_a_real_baseline_may_leave_a_warning_to_people(
+    quorum: tuple[RoleRequirement, ...], reporters: str, lacking: str, has_baseline: bool, severity: str
+) -> None:
+    org = org_with_scanners(quorum)
+    if has_baseline:
+        approve_as(org, org.submit_request(version="0.9"), f"{reporters} {lacking}")
+    request = org.submit_request()
+    approve_as(org, request, reporters, SCRIPT)
+    approve_as(org, request, lacking, NOT_COMPARED)
+    assert [row["severity"] for row in ask(org, "disagreements")] == [severity]
+
+
+@pytest.mark.parametrize(("scanners", "severity"), [((), "fact"), ((NEW_PATH,), "warning")])
+def test_a_machine_signer_without_the_baseline_does_not_keep_the_log_from_confirming_the_others(
+    scanners: tuple[Finding, ...], severity: str
+) -> None:
+    org = org_with_scanners(WITH_SCANNER)
+    approve_as(org, org.submit_request(version="0.8"), "alice carol scanner")
+    request = org.submit_request()
+    approve_as(org, request, "scanner", NOT_COMPARED, *scanners)
+    approve_as(org, request, "alice", compared_with("0.8"), NEW_PATH)
+    approve_as(org, org.submit_request(version="0.9"), "alice carol scanner")
+    approve_as(org, request, "carol", compared_with("0.9"))
     assert [row["severity"] for row in ask(org, "disagreements")] == [severity]
 
 
@@ -253,9 +290,10 @@ def test_having_no_baseline_explains_no_missing_warning() -> None:
     assert [row["severity"] for row in ask(org, "disagreements")] == ["warning"]
 
 
-def test_a_baseline_that_depends_on_a_revoked_key_explains_nothing() -> None:
+@pytest.mark.parametrize(("approvers", "severity"), [("bob dan", "warning"), ("bob carol", "fact")])
+def test_a_baseline_explains_nothing_if_it_depends_on_a_revoked_key(approvers: str, severity: str) -> None:
     org = auditable_org()
-    org.release("0.8", by="bob dan")
+    org.release("0.8", by=approvers)
     org.release("0.9")
     others = tuple(member for member in POLICY.signers if member.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
@@ -265,4 +303,4 @@ def test_a_baseline_that_depends_on_a_revoked_key_explains_nothing() -> None:
     org.release("0.9", "hold")
     org.approve(request, "carol", notes=org.decision_notes(compared_with("0.8")))
     org.cosign_checkpoint()
-    assert [row["severity"] for row in ask(org, "disagreements")] == ["warning"]
+    assert [row["severity"] for row in ask(org, "disagreements")] == [severity]
