@@ -11,8 +11,9 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request, load_ceremony
 from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.outcome_list import is_listed
 from quorumseal.replay.vetoes import late_vetoes
-from quorumseal.rules.release_validity import applicable_revocations
+from quorumseal.rules.release_validity import applicable_revocations, find_void_keys, needs_any_of
 
 MAX_LAST_RELEASES: Final = 10
 """How many earlier releases a review considers. The limit keeps reviews fast as the log grows."""
@@ -65,8 +66,8 @@ def find_baseline_before(
 ) -> CeremonyState | None:
     """Return the baseline that follows from the approvals, stops, and vetoes before an entry of the log.
 
-    A review also skips a release that was never witnessed or depends on a revoked key. The log does not
-    say when a signer learned that, so the caller must check it.
+    Like a review, this skips a release that was never witnessed, was retired, or depends on a revoked key.
+    That is judged by the whole log, so the result can differ from what an honest review chose at the time.
     """
     request = ceremony.request
     stops = history.find(index_keys.revocations(request.product))
@@ -82,4 +83,13 @@ def find_baseline_before(
         return earlier.action is Action.RELEASE and earlier.version != request.version and not is_stopped
 
     releases = filter(is_candidate, last_releases(history, request.product, before=moment.position))
-    return choose_baseline(request.version, (load_ceremony(history, release.digest) for release in releases))
+    candidates = (load_ceremony(history, release.digest) for release in releases)
+    sound = (candidate for candidate in candidates if _is_sound(candidate, state, history))
+    return choose_baseline(request.version, sound)
+
+
+def _is_sound(release: CeremonyState, state: LogState, history: LogHistory) -> bool:
+    void_keys = find_void_keys(release, state.policy.revoked_keys, state, history)
+    if needs_any_of(release, void_keys):
+        return False
+    return release.is_witnessed and is_listed(release, state.inherited)

@@ -5,8 +5,8 @@ import pytest
 
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.baselines import find_baseline_before
-from tests.harness.documents import DAY
-from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.documents import DAY, revoked_keys
+from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
 
 
 def baseline_of(org: InMemoryOrg, request: Request) -> str | None:
@@ -61,3 +61,23 @@ def test_neither_an_emergency_nor_a_later_release_is_a_baseline() -> None:
     request = org.submit_request(version="1.2")
     org.release("1.1")
     assert baseline_of(org, request) == "0.9"
+
+
+@pytest.mark.parametrize(("approvers", "expected"), [("bob dan", "1.0.0"), ("bob carol", "2.0.0")])
+def test_a_release_that_depends_on_a_revoked_key_does_not_affect_the_choice(
+    approvers: str, expected: str
+) -> None:
+    org = InMemoryOrg()
+    org.release("1.0.0")
+    org.release("nightly", by=approvers)
+    others = tuple(member for member in POLICY.signers if member.name != "dan")
+    org.change(signers=others, revoked_keys=revoked_keys("dan"))
+    org.release("2.0.0")
+    assert baseline_of(org, org.submit_request(version="1.0.1")) == expected
+
+
+def test_a_release_that_was_never_witnessed_is_no_baseline() -> None:
+    org = InMemoryOrg(log=witnessed_log())
+    org.approve(org.submit_request(version="0.9"))
+    org.wait(10 * DAY)
+    assert baseline_of(org, org.submit_request(version="1.0")) is None
