@@ -66,8 +66,8 @@ def find_baseline_before(
 ) -> CeremonyState | None:
     """Return the baseline that follows from the approvals, stops, and vetoes before an entry of the log.
 
-    Like a review, this skips a release that was never witnessed, was retired, or depends on a revoked key.
-    That is judged by the whole log, so the result can differ from what an honest review chose at the time.
+    A review also skips a release that was never witnessed, was retired, or depends on a revoked key. That may
+    have happened before or after the review, so the result is None if it is true of any candidate.
     """
     request = ceremony.request
     stops = history.find(index_keys.revocations(request.product))
@@ -83,9 +83,10 @@ def find_baseline_before(
         return earlier.action is Action.RELEASE and earlier.version != request.version and not is_stopped
 
     releases = filter(is_candidate, last_releases(history, request.product, before=moment.position))
-    candidates = (load_ceremony(history, release.digest) for release in releases)
-    sound = (candidate for candidate in candidates if _is_sound(candidate, state, history))
-    return choose_baseline(request.version, sound)
+    candidates = [load_ceremony(history, release.digest) for release in releases]
+    if not all(_is_sound(candidate, state, history) for candidate in candidates):
+        return None
+    return choose_baseline(request.version, iter(candidates))
 
 
 def _is_sound(release: CeremonyState, state: LogState, history: LogHistory) -> bool:

@@ -63,9 +63,9 @@ def test_neither_an_emergency_nor_a_later_release_is_a_baseline() -> None:
     assert baseline_of(org, request) == "0.9"
 
 
-@pytest.mark.parametrize(("approvers", "expected"), [("bob dan", "1.0.0"), ("bob carol", "2.0.0")])
-def test_a_release_that_depends_on_a_revoked_key_does_not_affect_the_choice(
-    approvers: str, expected: str
+@pytest.mark.parametrize(("approvers", "expected"), [("bob dan", None), ("bob carol", "2.0.0")])
+def test_the_log_shows_no_baseline_if_any_candidate_depends_on_a_revoked_key(
+    approvers: str, expected: str | None
 ) -> None:
     org = InMemoryOrg()
     org.release("1.0.0")
