@@ -109,11 +109,12 @@ def list_revocations(
     )
 
     commits = history.find(index_keys.revocations(product), before=before)
-    new = (_load_outcome(stored, history) for stored in commits if stored.position > inherited.first)
+    new = (load_outcome(stored, history) for stored in commits if stored.position > inherited.first)
     return (*old, *new)
 
 
-def _load_outcome(commit: StoredEntry, history: LogHistory) -> Outcome:
+def load_outcome(commit: StoredEntry, history: LogHistory) -> Outcome:
+    """Return the outcome of a revocation or hold, whether or not the current log has inherited it."""
     if cached := _outcome_cache.get(commit.digest):
         return cached
 

@@ -9,9 +9,9 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request, load_ceremony
-from quorumseal.replay.log_state import LogState, revocations_of
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
-from quorumseal.replay.outcome_list import is_listed
+from quorumseal.replay.outcome_list import is_listed, load_outcome
 from quorumseal.replay.vetoes import late_vetoes
 from quorumseal.rules.release_validity import applicable_revocations, find_void_keys, needs_any_of
 
@@ -70,11 +70,11 @@ def find_baseline_before(
     have happened before or after the review, so the result is None if it is true of any candidate.
     """
     request = ceremony.request
-    stops = history.find(index_keys.revocations(request.product))
-    later = {commit.digest for commit in stops if commit.position >= moment.position}
-    revocations = [
-        stop for stop in revocations_of(state, history, request.product) if stop.commit not in later
-    ]
+    # A new log may have retired a hold that was active then, so the stops come from their own entries.
+    commits = history.find(index_keys.revocations(request.product))
+    logged = {commit.digest for commit in commits}
+    revocations = [stop for stop in state.inherited.revocations if stop.commit not in logged]
+    revocations += [load_outcome(commit, history) for commit in commits if commit.position < moment.position]
 
     def is_candidate(earlier: Request) -> bool:
         vetoes = late_vetoes(earlier, history, ceremony.policy)

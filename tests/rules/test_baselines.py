@@ -3,6 +3,8 @@
 
 import pytest
 
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import heads_of
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.baselines import find_baseline_before
 from tests.harness.documents import DAY, revoked_keys
@@ -81,3 +83,19 @@ def test_a_release_that_was_never_witnessed_is_no_baseline() -> None:
     org.approve(org.submit_request(version="0.9"))
     org.wait(10 * DAY)
     assert baseline_of(org, org.submit_request(version="1.0")) is None
+
+
+def test_a_hold_still_changes_an_earlier_baseline_after_a_new_log_has_retired_it() -> None:
+    org = InMemoryOrg()
+    org.release("0.9")
+    org.release("1.0")
+    org.release("1.0", "hold")
+    request = org.submit_request(version="1.1")
+
+    org.wait(30 * DAY)
+    org.change()
+    log = witnessed_log(origin="log.acme.example/2")
+    releases = org.propose(log=log).inherited[:-1]
+    org.adopt(replace(org.propose(log=log, seen=heads_of(releases)[-1]), inherited=releases))
+    assert not org.state.inherited.revocations
+    assert baseline_of(org, request) == "0.9"
