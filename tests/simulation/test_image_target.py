@@ -61,7 +61,7 @@ BUGS: Final = {
         4,
     ),
     "the record says so if latest names a revoked image": (
-        PlantedBug(delivery.may_keep_latest, "fallback is None or", "fallback is not None and"),
+        PlantedBug(delivery.may_keep_latest, "return True", "return False"),
         1,
     ),
 }
