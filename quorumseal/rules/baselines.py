@@ -90,6 +90,7 @@ def find_baseline_before(
 
 
 def _is_sound(release: CeremonyState, state: LogState, history: LogHistory) -> bool:
+    """Return whether a release is witnessed, is not retired, and does not depend on a revoked key."""
     void_keys = find_void_keys(release, state.policy.revoked_keys, state, history)
     if needs_any_of(release, void_keys):
         return False
