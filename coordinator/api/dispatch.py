@@ -212,8 +212,8 @@ class CallDispatcher:
         await self._unauthenticated_budget.wait_and_charge(_ERROR_COST)
 
     async def _delay(self, wait: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Throttle an RPC that may be rejected. Skip the delay if delayed RPCs would crowd out valid RPCs."""
-        if len(self._delayed) >= self._limits.calls // 2:
+        """Throttle an RPC that may be rejected. Skip the delay if too many RPCs are delayed already."""
+        if len(self._delayed) >= self._limits.delayed_calls:
             return
 
         delay = asyncio.create_task(wait())

@@ -5,10 +5,10 @@ The dashboard does not authenticate visitors, so it must listen on a loopback ad
 authenticating proxy. Its pages are in ``quorumseal.pages``.
 
 The coordinator starts ``service``, which reads the ``[dashboard]`` table through ``settings``. ``server``
-runs uvicorn with limits on connections. ``app`` rejects unexpected hosts, paths, and methods, and maps each
-URL to ``phone_routes`` or to a method in ``handlers``, which reads the log through ``queries`` and runs in a
-thread of ``render_pool``. ``periods`` reads the days that a visitor selects, and ``audit_scope`` runs the
-auditor's queries for them.
+runs uvicorn with limits on connections, and the health port uses it too. ``app`` rejects unexpected hosts,
+paths, and methods, and maps each URL to ``phone_routes`` or to a method in ``handlers``, which reads the log
+through ``queries`` and runs in a thread of ``render_pool``. ``periods`` reads the days that a visitor
+selects, and ``audit_scope`` runs the auditor's queries for them.
 
 The dashboard runs inside the coordinator's process, so each of these layers limits the resources that a
 visitor can use. ``cpu_budget`` limits the CPU time of every thread, however cheap or expensive a request is.

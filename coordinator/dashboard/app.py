@@ -26,7 +26,7 @@ from coordinator.dashboard.queries import LogSnapshot
 from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings
 from coordinator.services.context import ServiceContext
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import QuorumsealError, require
 from quorumseal.pages.rendering import STATIC, PageLayout, render
 
 
@@ -42,15 +42,19 @@ def make_app(context: ServiceContext, settings: DashboardSettings) -> ASGIApp:
         page_pool.close()
         phone_pool.close()
 
-    app = Starlette(
-        routes=routes, lifespan=lifespan, exception_handlers={404: lambda *_: error_page(context, NOT_FOUND)}
-    )
+    # Starlette would run a plain function in threads of its own, which have no CPU budget.
+    async def show_not_found(*_: object) -> Response:
+        return error_page(context, NOT_FOUND)
+
+    app = Starlette(routes=routes, lifespan=lifespan, exception_handlers={404: show_not_found})
     app.router.redirect_slashes = False  # Behind a TLS proxy, this would redirect from HTTPS to HTTP.
 
     writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
     return SecurityMiddleware(app, settings.hosts, writable)
 
 
+MAX_QUERY_BYTES: Final = 4 << 10
+"""A parsed query can take 100 times as much memory, for as long as its page waits to be rendered."""
 _HANDLERS: Final = {
     "/releases": PageHandlers.releases,
     "/releases/{product}/{version}": PageHandlers.release,
@@ -84,6 +88,7 @@ def page_routes(context: ServiceContext, settings: DashboardSettings, threads: R
 
     async def show(handler: Callable[[PageHandlers], Response], request: Request) -> Response:
         try:
+            require(len(request.scope["query_string"]) <= MAX_QUERY_BYTES, BAD_QUERY)
             params = {**request.query_params, **request.path_params}
             return await threads.run(partial(respond, handler, params))
         except Exception as error:

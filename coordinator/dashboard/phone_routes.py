@@ -290,7 +290,6 @@ def _final_status_of(
 
 MAX_BODY_BYTES: Final = 1 << 20
 """Enough for the largest possible approval, including its findings and reason, in base64."""
-MAX_BODY_SECONDS: Final = 15.0
 _TRANSIENT_CODE_PREFIXES: Final = (BUSY, "coordinator.", "storage.", "limit.")
 
 _Handler: TypeAlias = Callable[[Mapping[str, str], bytes], Answer]
@@ -347,8 +346,7 @@ def _make_endpoint(
 
 async def _read_body(request: Request) -> bytes:
     body = bytearray()
-    async with asyncio.timeout(MAX_BODY_SECONDS):
-        async for chunk in request.stream():
-            body += chunk
-            require(len(body) <= MAX_BODY_BYTES, TOO_LARGE)
+    async for chunk in request.stream():
+        body += chunk
+        require(len(body) <= MAX_BODY_BYTES, TOO_LARGE)
     return bytes(body)

@@ -41,7 +41,11 @@ class RenderPool:
         if not done.done():
             queued.cancel()  # If the call has not started, do not spend the budget on it.
             raise QuorumsealError(BUSY)
-        return done.result()
+
+        try:
+            return done.result()
+        finally:
+            del queued, done  # With an exception, they would form a cycle that keeps the request in memory.
 
     def close(self) -> None:
         """Cancel the queued calls, and wait for the running calls to finish."""

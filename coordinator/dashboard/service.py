@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator service that runs the dashboard.
-
-The web server is imported only if the dashboard is configured.
-"""
+"""The coordinator service that runs the dashboard, which is imported only if it is configured."""
 
 import logging
 import threading
 from contextlib import closing
 
+from coordinator.dashboard.server import HttpServer
 from coordinator.dashboard.settings import read_dashboard_settings
 from coordinator.services.context import ServiceContext
+from quorumseal.system.files import on_os_error
 
 
 def serve(context: ServiceContext, stop: threading.Event) -> None:
@@ -19,9 +18,13 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
         return
 
     from coordinator.dashboard.app import make_app
-    from coordinator.dashboard.server import DashboardServer
 
-    with closing(DashboardServer(settings.listen, make_app(context, settings))) as server:
+    app = make_app(context, settings)
+    next_step = "Change the listen setting under [dashboard], or stop the program that uses this address."
+    with on_os_error(f"The dashboard cannot listen on {settings.listen}", next_step, code="usage.settings"):
+        server = HttpServer(settings.listen, app)
+
+    with closing(server):
         server.start()
         logging.getLogger("dashboard").info("The dashboard is available at %s", settings.url or server.url)
         stop.wait()

@@ -49,6 +49,11 @@ class Limits(Frozen):
         """The maximum number of concurrent RPCs from one caller."""
         return max(1, self.calls // 16)
 
+    @property
+    def delayed_calls(self) -> int:
+        """How many RPCs can wait for their rejection. Each holds memory, and crowds out a valid RPC."""
+        return min(256, self.calls // 2)
+
 
 def raise_open_files() -> int:
     """Raise the limit on open files as far as allowed, up to ``MAX_OPEN_FILES``, and return that number.

@@ -22,29 +22,13 @@ from tests.ci.harness.oidc_job import found_with_job, run_job
 from tests.harness.grpc_org import TLS, GrpcOrg, token_of
 from tests.harness.oidc_issuer import issuing
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.strangers import connect_as_stranger
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 pytestmark = pytest.mark.slow
 
-HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4" + bytes(5)
-SETTINGS_ACK = b"\0\0\0\4\1" + bytes(4)
 UNKNOWN_FRAME = b"\x00\x3f\xf7\x55" + bytes(5 + 0x3FF7)
 """An HTTP/2 frame of 16 KiB, which a server must read and ignore."""
-CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-CONTEXT.check_hostname = False
-CONTEXT.verify_mode = ssl.CERT_NONE
-CONTEXT.set_alpn_protocols(["h2"])
-
-
-def connect_as_stranger(address: str, source: str = "127.0.0.1") -> ssl.SSLSocket:
-    host, _, port = address.rpartition(":")
-    plain = socket.create_connection((host.strip("[]"), int(port)), MAX_WAIT_SECONDS, (source, 0))
-    connection = CONTEXT.wrap_socket(plain)
-    with suppress(OSError):
-        connection.sendall(HTTP2_PREFACE)
-        connection.recv(4096)
-        connection.sendall(SETTINGS_ACK)  # Otherwise, gRPC would soon close the connection itself.
-    return connection
 
 
 def is_open(connection: ssl.SSLSocket) -> bool:

@@ -11,7 +11,7 @@ from re import findall, sub
 from typing import Any, cast
 
 from coordinator.dashboard.app import make_app
-from coordinator.dashboard.server import DashboardServer
+from coordinator.dashboard.server import HttpServer
 from coordinator.dashboard.settings import DashboardSettings
 from coordinator.services.context import ServiceContext
 from quorumseal.frozen import replace
@@ -87,7 +87,7 @@ class DashboardHarness:
 @contextmanager
 def showing(org: InMemoryOrg, **settings: Any) -> Iterator[DashboardHarness]:
     app = make_app(cast(ServiceContext, FakeContext(org)), DashboardSettings(**settings))
-    with closing(DashboardServer("127.0.0.1:0", app)) as server:
+    with closing(HttpServer("127.0.0.1:0", app)) as server:
         server.start()
         yield DashboardHarness(server.port)
 

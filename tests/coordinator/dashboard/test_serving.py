@@ -2,6 +2,7 @@
 """Tests the dashboard server's settings, request validation, and resource limits."""
 
 import asyncio
+import select
 import socket
 import stat
 import threading
@@ -13,6 +14,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse
 
 from coordinator.dashboard import cpu_budget, server, service
@@ -26,6 +28,8 @@ from tests.harness.host import socket_directory
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 PROXY = 'url = "https://audit.acme.example"\n'
+POST = b"POST / HTTP/1.1\r\nHost: localhost\r\n"
+CHUNKED = b"Transfer-Encoding: chunked\r\n\r\n"
 
 
 def settings_of(text: str, directory: Path) -> DashboardSettings | None:
@@ -86,6 +90,7 @@ def test_a_request_with_an_unknown_host_header_is_refused(month: DashboardHarnes
         ("GET", "/static/../settings.py", 404),
         ("GET", "/releases/widget/%00%ff%3Cscript%3E", 404),
         ("GET", "/releases?since=9999-12", 404),
+        pytest.param("GET", "/releases?" + "a&" * 2049, 400, id="long query"),
         ("GET", "/audit?since=2024-13", 404),
         ("GET", "/audit?until=2024-Q5", 404),
         ("GET", "/audit?since=2024-01-31T09:00Z", 404),
@@ -217,8 +222,8 @@ def test_a_client_that_trickles_bytes_or_never_reads_is_disconnected(
         if scope["type"] == "http":
             await PlainTextResponse("x" * (1 << 20))(scope, receive, send)
 
-    monkeypatch.setattr(server, "MAX_REQUEST_SECONDS", 0.3)
-    with closing(server.DashboardServer("127.0.0.1:0", answer)) as pages:
+    monkeypatch.setattr(server, "MAX_CONNECTION_SECONDS", 0.3)
+    with closing(server.HttpServer("127.0.0.1:0", answer)) as pages:
         pages.start()
         with socket.create_connection(("127.0.0.1", pages.port)) as caller, suppress(ConnectionError):
             # ``sendall`` returns None, so only a ConnectionError ends this wait before its deadline.
@@ -232,7 +237,8 @@ def test_stopping_closes_a_connection_whose_response_is_still_unread(monkeypatch
             await PlainTextResponse("x" * (32 << 20))(scope, receive, send)
 
     monkeypatch.setattr(server, "_DRAIN_SECONDS", 0.1)
-    with closing(server.DashboardServer("127.0.0.1:0", answer)) as pages:
+    monkeypatch.setattr(server, "MAX_HELD_BYTES", 64 << 20)
+    with closing(server.HttpServer("127.0.0.1:0", answer)) as pages:
         pages.start()
         with socket.create_connection(("127.0.0.1", pages.port)) as caller:
             caller.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
@@ -241,6 +247,94 @@ def test_stopping_closes_a_connection_whose_response_is_still_unread(monkeypatch
             accepted = connection.transport.get_extra_info("socket")
             pages.close()
             assert accepted.fileno() == -1
+
+
+@pytest.fixture
+def port() -> Iterator[int]:
+    """Yield the port of a server that reads a request's body, and answers ``/large`` with 8 MiB."""
+
+    async def answer(scope: Any, receive: Any, send: Any) -> None:
+        if scope["type"] == "http":
+            with suppress(ClientDisconnect):
+                await Request(scope, receive).body()
+                size = 8 << 20 if scope["path"] == "/large" else 1
+                await PlainTextResponse("x" * size)(scope, receive, send)
+
+    with closing(server.HttpServer("127.0.0.1:0", answer)) as http:
+        http.start()
+        yield http.port
+
+
+def start_request(port: int, data: bytes) -> socket.socket:
+    connection = socket.create_connection(("127.0.0.1", port), MAX_WAIT_SECONDS)
+    with suppress(ConnectionError):
+        connection.sendall(data)
+    return connection
+
+
+def read_response(connection: socket.socket) -> bytes:
+    """Return everything up to the end of the connection, or nothing if the connection was reset."""
+    with suppress(ConnectionError), connection, connection.makefile("rb") as stream:
+        return stream.read()
+    return b""
+
+
+def is_dropped(connection: socket.socket) -> bool:
+    readable, _, _ = select.select([connection], [], [], 0)
+    return bool(readable)
+
+
+@pytest.mark.parametrize(
+    ("rest", "responses"),
+    [
+        pytest.param(b"Cookie: " + b"x" * 130_000 + b"\r\n\r\n", 1, id="large cookie"),
+        pytest.param(b"Cookie: " + b"x" * 132_000 + b"\r\n\r\n", 0, id="head too large"),
+        pytest.param(b"a:\r\n" * 497 + b"\r\n", 1, id="500 lines"),
+        pytest.param(b"a:\r\n" * 498 + b"\r\n", 0, id="501 lines"),
+        pytest.param(b"Content-Length: 1000000\r\n\r\n" + bytes(1_000_000), 1, id="large body"),
+        pytest.param(CHUNKED + b"1\r\nx\r\n" * 9 + b"0\r\n\r\n", 1, id="a few chunks"),
+        pytest.param(CHUNKED + b"1\r\nx\r\n" * 300 + b"0\r\n\r\n", 0, id="too many chunks"),
+        pytest.param(b"\r\n" + POST + b"\r\n", 1, id="pipelined"),
+    ],
+)
+def test_a_connection_gets_one_response_unless_its_request_is_above_a_limit(
+    port: int, rest: bytes, responses: int
+) -> None:
+    assert read_response(start_request(port, POST + rest)).count(b"HTTP/1.1 ") == responses
+
+
+def test_the_largest_unfinished_request_is_dropped_when_all_together_are_too_large(
+    port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(server, "MAX_HELD_BYTES", 10_000)
+    head = POST + b"Content-Length: 7000\r\n\r\n"
+    with start_request(port, head + bytes(6000)) as large, start_request(port, head + bytes(4000)) as small:
+        eventually(lambda: is_dropped(large), seconds=server.MAX_CONNECTION_SECONDS / 2)
+        small.sendall(bytes(3000))
+        assert read_response(small).startswith(b"HTTP/1.1 200")
+
+
+def test_a_response_that_the_client_has_not_read_counts_toward_the_limit(
+    port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request = b"GET /large HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    assert len(read_response(start_request(port, request))) > 8 << 20
+    monkeypatch.setattr(server, "MAX_HELD_BYTES", 1 << 20)
+    assert len(read_response(start_request(port, request))) < 8 << 20
+
+
+def test_the_oldest_unfinished_request_makes_room_for_a_new_connection(
+    port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(server, "MAX_CONNECTIONS", 3)
+    unfinished = POST + b"Content-Length: 1\r\n\r\n"
+    with start_request(port, b"GET /large HTTP/1.1\r\nHost: localhost\r\n\r\n") as answered:
+        assert answered.recv(4) == b"HTTP"
+        with start_request(port, unfinished) as older, start_request(port, unfinished) as newer:
+            assert read_response(start_request(port, POST + b"\r\n")).startswith(b"HTTP/1.1 200")
+            assert is_dropped(older)
+            assert not is_dropped(newer)
+        assert len(read_response(answered)) > 8 << 20
 
 
 @pytest.fixture
@@ -254,19 +348,19 @@ def test_the_unix_socket_has_mode_660_and_only_a_stale_one_is_replaced(sockets: 
     app = PlainTextResponse("")
     with socket.socket(socket.AF_UNIX) as killed:
         killed.bind(str(path))
-    with closing(server.DashboardServer(str(path), app)) as pages:
+    with closing(server.HttpServer(str(path), app)) as pages:
         pages._socket.listen()
         assert stat.S_IMODE(path.stat().st_mode) == 0o660
-        with pytest.raises(UserFacingError, match="in use"):
-            server.DashboardServer(str(path), app)
+        with pytest.raises(OSError, match="in use"):
+            server.HttpServer(str(path), app)
     assert not path.exists()
 
 
 def test_a_regular_file_at_the_socket_path_is_not_removed(sockets: Path) -> None:
     path = sockets / "coordinator.db"
     path.write_text("the log")
-    with pytest.raises(UserFacingError, match="in use"):
-        server.DashboardServer(str(path), PlainTextResponse(""))
+    with pytest.raises(OSError, match="in use"):
+        server.HttpServer(str(path), PlainTextResponse(""))
     assert path.read_text() == "the log"
 
 

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import logging
+import subprocess
+import sys
 
 import pytest
 
@@ -63,3 +65,18 @@ def test_with_json_logs_the_coordinator_writes_even_its_start_and_its_failure_as
     lines = [json.loads(line) for line in (log.read_text() + failed.out + failed.err).splitlines()]
     assert lines[-1]["level"] == "critical"
     assert "log.key" in lines[-1]["message"]
+
+
+@pytest.mark.slow
+def test_other_errors_of_grpc_and_uvicorn_are_still_logged() -> None:
+    program = """
+import logging
+import coordinator.dashboard.server
+from coordinator.process.logging_setup import LoggingFormat, configure_logging
+configure_logging(LoggingFormat.TEXT)
+for name in "grpc._cython.cygrpc", "uvicorn.error":
+    logging.getLogger(name).error("%s failed", name, exc_info=ValueError())
+"""
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert "ERROR grpc._cython.cygrpc failed" in result.stderr
+    assert "ERROR uvicorn.error failed" in result.stderr

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from playwright.sync_api import Browser, Route
 
 from coordinator.dashboard.app import make_app
-from coordinator.dashboard.server import DashboardServer
+from coordinator.dashboard.server import HttpServer
 from coordinator.dashboard.settings import DashboardSettings
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.frozen import replace
@@ -95,7 +95,7 @@ class PhoneRelay:
         self.org = org
         self.host = org.service_context()
         app = make_app(self.host, DashboardSettings(approval_page=PAGE))
-        pages = org.enter_context(closing(DashboardServer("127.0.0.1:0", app)))
+        pages = org.enter_context(closing(HttpServer("127.0.0.1:0", app)))
         pages.start()
         self.port = pages.port
         self.url = f"http://127.0.0.1:{pages.port}"
