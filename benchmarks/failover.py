@@ -50,7 +50,7 @@ from tests.harness.documents import DAY, names, request, subject
 from tests.harness.expectations import expect, wait_until
 from tests.harness.grpc_org import now
 from tests.harness.ports import free_address, free_port
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, open_process_org
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, THREE, ProcessOrg, open_process_org
 
 _CALLERS: Final = 3
 _PAUSE_SECONDS: Final = 0.1
@@ -259,7 +259,7 @@ def _check_outcome(deployment: Deployment, load: Load) -> None:
     )
     expect("the coordinators were never seen to serve at the same time", not load.both_served)
     for machine in deployment.coordinators:
-        doctor = deployment.team.run(machine, "doctor", exit_code=None)
+        doctor = deployment.team.run(machine, OPERATOR_DOCTOR, exit_code=None)
         if doctor.exit:
             print(doctor.out + doctor.err)
         expect(f"doctor passes on {machine}", doctor.exit == 0)

@@ -104,7 +104,8 @@ class DataDirectory(Frozen):
             return start_command
 
         command = f"quorumseal {arguments}"
-        if self.is_named:
+        is_found_by_doctor = bool(os.environ.get("QUORUMSEAL_DATA_DIR"))
+        if self.is_named or (arguments == "doctor" and not is_found_by_doctor):
             command += f" --data-dir {shell_quote(str(self.path))}"
 
         prefix = os.environ.get("QUORUMSEAL_COMMAND_PREFIX")
@@ -148,7 +149,8 @@ def add_directory_option(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--data-dir",
         metavar="DIR",
-        help=f"the data directory (default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_DIRECTORY})",
+        help="the data directory, whose contents the command trusts "
+        f"(default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_DIRECTORY})",
     )
 
 

@@ -4,6 +4,7 @@
 The coordinator or the agent reads the top-level keys of its file, and each service reads its own table.
 """
 
+import os
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -38,6 +39,20 @@ def reading_settings(file: Path, table: str | None = None) -> Iterator[FieldRead
         fields.require_all_read()
     except FormatError as error:
         raise _settings_error(file, error) from None
+
+
+def default_agent_home() -> Path:
+    """Return the agent home directory that is used when ``--home`` is not given."""
+    return expand_home(os.environ.get("QUORUMSEAL_HOME") or "~/.quorumseal")
+
+
+def expand_home(path: str) -> Path:
+    """Return an absolute path. Without a home directory, ``~`` must not count as a relative path."""
+    try:
+        return Path(path).expanduser().absolute()
+    except RuntimeError:
+        reason = f"Cannot find the home directory in {shell_quote(path)}"
+        raise UserFacingError("usage.home", reason, "Set HOME, or specify an absolute path.") from None
 
 
 def check_owner(path: Path) -> None:

@@ -37,7 +37,7 @@ from tests.harness.fake_clock import skip_time
 from tests.harness.large_status_file import create_with_required_status, grow_status_file
 from tests.harness.object_storage import CREDENTIALS, running_object_storage
 from tests.harness.ports import free_address
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, THREE, ProcessOrg
 from tests.harness.prometheus import Prometheus, running_prometheus
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
@@ -299,10 +299,12 @@ def the_certificate_has_13_days_left(site: AlertHarness) -> Iterator[str]:
     name = x509.load_pem_x509_certificate(original).subject
     expiring = x509.CertificateBuilder(name, name, key.public_key(), 1, now, now + timedelta(days=13))
     file.write_bytes(expiring.sign(key, SHA256()).public_bytes(Encoding.PEM))
-    site.team.run(OPERATOR, "doctor", exit_code=None)  # A connection makes the coordinator reload the file.
+    site.team.run(
+        OPERATOR, OPERATOR_DOCTOR, exit_code=None
+    )  # A connection makes the coordinator reload the file.
     yield "Replace the certificate and key files"
     file.write_bytes(original)
-    site.team.run(OPERATOR, "doctor", exit_code=None)
+    site.team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None)
     yield ""
 
 
@@ -439,7 +441,7 @@ def test_a_fault_fires_exactly_its_alerts(fault: Fault, site: AlertHarness) -> N
     firing = 'count by (alertname) (ALERTS{alertstate="firing"%s})'
     own = firing % f',alertname=~"{names}"'
     site.prometheus.wait_for(f"count({own}) == {len(FAULTS[fault])} and count({own}) == count({firing % ''})")
-    doctor = site.team.run(OPERATOR, "doctor", exit_code=None).text
+    doctor = site.team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).text
     assert diagnosis in doctor
     if "QuorumsealStandbyMissing" not in FAULTS[fault]:  # A stopped coordinator has no health check.
         status, health = site.health()

@@ -13,7 +13,7 @@ import pytest
 from tests.docs.guide import DOCS, Guide
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.ports import free_address
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, THREE, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -25,7 +25,7 @@ def invitation_in(output: str, name: str) -> str:
 
 
 def wait_until_healthy(team: ProcessOrg, computer: str = OPERATOR) -> None:
-    eventually(lambda: team.run(computer, "doctor", exit_code=None).exit == 0)
+    eventually(lambda: team.run(computer, OPERATOR_DOCTOR, exit_code=None).exit == 0)
 
 
 def connect_witnesses(guide: Guide, team: ProcessOrg) -> None:
@@ -132,7 +132,7 @@ def test_a_standby_takes_over_after_the_move_to_postgresql(team: ProcessOrg, pos
     guide.run("standby", "quorumseal doctor")
     guide.check_all_ran()
     team.stop()
-    eventually(lambda: "coordinator is active" in team.run("standby", "doctor", exit_code=None).text)
+    eventually(lambda: "coordinator is active" in team.run("standby", OPERATOR_DOCTOR, exit_code=None).text)
 
 
 def test_the_log_key_and_the_address_can_be_changed(team: ProcessOrg) -> None:

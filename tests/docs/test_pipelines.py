@@ -10,7 +10,7 @@ import pytest
 from tests.docs.guide import Guide
 from tests.harness.host import needs_git
 from tests.harness.operator_cli import DIRECTORY
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.harness.waiting import eventually
 from tests.signer_agent.monitor.live_harness import change_policy, release, shell
 from tests.signer_agent.publisher.harness import (
@@ -67,7 +67,7 @@ def test_a_job_can_be_added_to_an_existing_organization(team: ProcessOrg) -> Non
     guide.run("alice", "quorumseal policy edit", add="--yes")
     team.sign_proposal("bob")
     guide.check_all_ran()
-    eventually(lambda: "--as-job" in team.run(OPERATOR, "doctor", exit_code=None).text)
+    eventually(lambda: "--as-job" in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).text)
 
 
 @pytest.mark.deep("extended")

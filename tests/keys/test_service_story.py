@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.harness.vault import TOKEN, VaultServer
 from tests.harness.waiting import eventually
 
@@ -72,7 +72,7 @@ def test_a_release_key_in_vault_signs_only_after_vault_is_unsealed(
     published = team.computer(OPERATOR) / "web" / "widget@1.0.signatures"
     with vault.sealed():
         team.release("1.0")
-        eventually(lambda: "is sealed" in team.run(OPERATOR, "doctor", exit_code=None).text)
+        eventually(lambda: "is sealed" in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).text)
         assert not published.exists()
     eventually(published.exists)
     check = ["openssl", "dgst", "-sha256", "-verify", str(public), "-signature", "SHA256SUMS.sig"]

@@ -37,6 +37,7 @@ Run = Callable[..., CommandResult]
 @pytest.fixture
 def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path))
     Path("trust.json").write_bytes(write_file(InMemoryOrg().trust))
 
     def command(line: str, given: bytes = b"") -> CommandResult:

@@ -10,7 +10,7 @@ import pytest
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.strict_json.values import digest_of
-from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, CommandResult, ProcessOrg
 from tests.harness.waiting import eventually
 from tests.release_key.harness import set_up_release_key
 
@@ -67,7 +67,7 @@ def test_a_new_policy_reaches_the_signing_host_without_a_release_with_a_warning_
     assert result.exit == 5
     assert "the signing host for widget has not received" in result.text
     assert warning in team.run("carol", "doctor").text
-    assert warning in team.run(OPERATOR, "doctor", exit_code=None).text
+    assert warning in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).text
 
     unreachable.rename(directory)
     eventually(machine_has_active_policy)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from urllib.parse import parse_qs, urlsplit
 
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, CommandResult, ProcessOrg
 from tests.harness.web import page, serving
 
 
@@ -34,7 +34,7 @@ def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     team.stop()
     team.serve()
     team.run("bob", "list")  # A restarted coordinator writes only after a member confirms its clock.
-    return team.run(OPERATOR, "doctor", exit_code=None).text.partition("--as-job ")[2].split()[0]
+    return team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).text.partition("--as-job ")[2].split()[0]
 
 
 def run_job(team: ProcessOrg, provider: str, line: str, mint: Callable[[str], bytes]) -> CommandResult:

@@ -20,7 +20,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -254,7 +254,7 @@ def test_a_status_file_ahead_of_the_database_stops_the_coordinator_until_entries
     assert run_operator_command("coordinator restore stale.json", exit_code=3).code == "backup.behind_status"
     with refuses("log.rolled_back"), running(settings()):
         pass
-    assert "a published status file contains" in run_operator_command("doctor", exit_code=3).text
+    assert "a published status file contains" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
 
     run_operator_command(f"coordinator restore after.transfer status.json {WITHOUT_ANYONE}")
     with running(settings()) as coordinator:
@@ -269,22 +269,22 @@ def test_an_unverifiable_file_does_not_cancel_the_proof_in_a_real_status_file() 
         run_operator_command("coordinator restore junk.json absent.json status.json", exit_code=3).code
         == "backup.behind_status"
     )
-    assert "a published status file contains" in run_operator_command("doctor", exit_code=3).text
+    assert "a published status file contains" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
 
 
 def test_a_status_file_ahead_of_the_database_withdraws_the_proposal_for_a_new_log() -> None:
     lose_a_revocation_behind_a_stale_status_file()
     run_operator_command("coordinator restore before stale.json --new-log")
-    assert "a new log is waiting" in run_operator_command("doctor", exit_code=3).text
+    assert "a new log is waiting" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
 
     assert (
         run_operator_command("coordinator restore status.json --new-log", exit_code=3).code
         == "backup.behind_status"
     )
-    assert "a new log is waiting" not in run_operator_command("doctor", exit_code=3).text
+    assert "a new log is waiting" not in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
 
     assert "could go unnoticed" in run_operator_command("coordinator restore --new-log --no-status").text
-    shown = run_operator_command("doctor", exit_code=3).text
+    shown = run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
     assert "quorumseal join" in shown
     assert "a published status file contains" not in shown
 

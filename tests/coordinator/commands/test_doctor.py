@@ -19,12 +19,13 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.process_org import OPERATOR_DOCTOR
 
 NO_CHANNEL = "Nobody is notified of requests or emergencies"
 
 
 def complaints(*, exit_code: int) -> list[str]:
-    found = run_operator_command("doctor --json", exit_code=exit_code).json
+    found = run_operator_command(f"{OPERATOR_DOCTOR} --json", exit_code=exit_code).json
     assert found["healthy"] == (exit_code == 0)
     return [
         result["message"]
@@ -69,7 +70,9 @@ def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], me
 def test_doctor_suggests_restore_when_the_database_is_missing() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
-    assert "coordinator restore FILE" in run_operator_command("doctor", exit_code=3).out.splitlines()[-1]
+    assert (
+        "coordinator restore FILE" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).out.splitlines()[-1]
+    )
 
 
 @pytest.mark.slow
@@ -101,7 +104,7 @@ def test_doctor_warns_if_the_public_address_is_unreachable() -> None:
 def test_the_advice_before_a_command_ends_in_one_colon() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
-    assert "::" not in run_operator_command("doctor", exit_code=3).out
+    assert "::" not in run_operator_command(OPERATOR_DOCTOR, exit_code=3).out
 
 
 @pytest.mark.slow
@@ -113,11 +116,25 @@ def test_doctor_reports_a_missing_key_for_a_proposed_log_key_rotation() -> None:
     assert "This coordinator does not have the proposed log key" in complaints(exit_code=3)
 
 
-def test_doctor_lists_the_searched_directories_if_it_finds_no_agent_or_coordinator() -> None:
+def test_doctor_neither_checks_nor_mentions_a_coordinator_in_the_current_directory() -> None:
+    set_up()
+    shown = run_operator_command("doctor", exit_code=2).text
+    assert "No agent or coordinator was found in " in shown
+    assert str(DIRECTORY) not in shown
+
+
+def test_doctor_checks_and_names_the_coordinator_in_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+    set_up()
+    monkeypatch.setenv("QUORUMSEAL_DATA_DIR", str(DIRECTORY))
     assert (
-        f"No agent or coordinator was found in {DIRECTORY} or "
-        in run_operator_command("doctor", exit_code=2).text
+        f"Only the coordinator in {DIRECTORY} was checked" in run_operator_command("doctor", exit_code=3).text
     )
+
+
+def test_the_operators_commands_suggest_a_doctor_that_checks_the_coordinator() -> None:
+    set_up()
+    shown = run_operator_command("coordinator email alice=alice@acme.example").out
+    assert shown.endswith(f"quorumseal {OPERATOR_DOCTOR}\n")
 
 
 @pytest.mark.parametrize(
@@ -127,7 +144,7 @@ def test_doctor_lists_the_searched_directories_if_it_finds_no_agent_or_coordinat
 def test_unusable_artifact_storage_is_reported(line: str, message: str) -> None:
     set_up()
     add_setting(f"[artifacts]\n{line}")
-    assert message in run_operator_command("doctor", exit_code=None).text
+    assert message in run_operator_command(OPERATOR_DOCTOR, exit_code=None).text
 
 
 @pytest.mark.slow

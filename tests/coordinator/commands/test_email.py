@@ -22,6 +22,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.process_org import OPERATOR_DOCTOR
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -109,7 +110,7 @@ def test_doctor_names_a_dead_mail_server_missing_addresses_and_work_that_cannot_
     org.block("carol", "alice bob")
     run_operator_command(f"coordinator restore {copy_log(org, 'second.transfer')}")
 
-    text = run_operator_command("doctor", exit_code=3).text
+    text = run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
     assert "The mail server 127.0.0.1:1 is not reachable" in text
     assert "bob, carol, dan, and rita would not be notified" in text
     assert "widget 2.0 cannot be finished" in text
@@ -132,7 +133,7 @@ def test_doctor_reports_a_refused_address_once_with_the_command_that_corrects_it
                 coordinator.context.submit(sign(org.draft(action="break-glass", version=version), "rita"), [])
             eventually(lambda: count_faults() == 2)
 
-            text = run_operator_command("doctor", exit_code=3).text
+            text = run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
 
     assert text.count("rejected alice's address") == 1
     assert "To correct alice's address: quorumseal coordinator email NAME=ADDRESS" in text

@@ -15,7 +15,7 @@ from coordinator.server.services import SERVICES
 from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
 from tests.harness.operator_cli import DIRECTORY, set_up
 from tests.harness.ports import free_address
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
@@ -77,7 +77,7 @@ def test_a_lost_server_is_restored_from_its_keys_an_old_backup_and_a_log_export(
             shutil.rmtree(lost) if lost.is_dir() else lost.unlink()
     assert team.run(OPERATOR, "coordinator restore monday.backup --json").json["waits"]
     team.serve()
-    assert "restored or moved" in team.run(OPERATOR, "doctor", exit_code=3).text
+    assert "restored or moved" in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=3).text
     team.run(OPERATOR, f"coordinator restore {team.carry_log('carol', OPERATOR)}")
     for name in ("alice", "bob", "carol"):
         team.run(name, "list")
@@ -117,7 +117,7 @@ def test_after_a_move_to_postgresql_a_copy_of_the_data_directory_runs_as_a_stand
     settings.write_text(settings.read_text().replace(f'listen = "{first}"', f'listen = "{second}"'))
     serving = team.serve()
     team.serve("standby")
-    shown = team.run("standby", "doctor", exit_code=3).text
+    shown = team.run("standby", OPERATOR_DOCTOR, exit_code=3).text
     assert "The coordinator is on standby" in shown
     assert "these witnesses have not connected: alice and bob" in shown
     serving.kill()
@@ -167,7 +167,7 @@ def test_an_old_backup_needs_a_log_export_and_a_yearly_new_log_is_no_exception(t
     (backup,) = (computer / "backups").iterdir()
     rehearsal = "--data-dir restore-test --new-log --no-status --address 127.0.0.1:17443"
     assert "Proposed a new log" in team.run(OPERATOR, f"coordinator restore {backup} {rehearsal}").text
-    team.run(OPERATOR, "doctor")
+    team.run(OPERATOR, OPERATOR_DOCTOR)
     team.stop()
     for lost in (computer / DIRECTORY).iterdir():
         if lost.name not in ("coordinator.toml", "log.key", "tls.key", "certificate.pem"):
@@ -178,10 +178,10 @@ def test_an_old_backup_needs_a_log_export_and_a_yearly_new_log_is_no_exception(t
     assert "[backup.behind_status]" in too_old.text
     team.run(OPERATOR, f"coordinator restore {backup} {team.carry_log('carol', OPERATOR)} status.json")
     team.serve()
-    assert "alice, bob, and carol" in team.run(OPERATOR, "doctor", exit_code=3).text
+    assert "alice, bob, and carol" in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=3).text
     for name in ("alice", "bob", "carol"):
         team.run(name, "list")
-    eventually(lambda: team.run(OPERATOR, "doctor", exit_code=None).exit == 0)
+    eventually(lambda: team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).exit == 0)
     eventually((computer / DIRECTORY / "published/widget@1.1.quorumseal.json").exists)
 
     for option in ("--renew", "--new-log"):

@@ -24,6 +24,7 @@ from tests.harness.operator_cli import (
     settings,
 )
 from tests.harness.ports import free_address
+from tests.harness.process_org import OPERATOR_DOCTOR
 
 pytestmark = pytest.mark.slow
 
@@ -190,7 +191,7 @@ def test_a_new_log_can_start_without_the_old_log_key_or_the_latest_entries(is_di
         assert coordinator.health().is_serving
         assert (
             "The proposal for a new log is waiting for 2 of alice, bob, and carol"
-            in run_operator_command("doctor", exit_code=3).text
+            in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
         )
 
 

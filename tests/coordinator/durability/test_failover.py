@@ -25,6 +25,7 @@ from tests.harness.cluster import Cluster, running_cluster, running_pooler
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.keys import key
 from tests.harness.operator_cli import DIRECTORY, run_operator_command, set_up_with_log, settings
+from tests.harness.process_org import OPERATOR_DOCTOR
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 
 pytestmark = pytest.mark.slow
@@ -443,20 +444,20 @@ def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:
     with psycopg.connect(postgresql_url) as blocker:
         blocker.execute("SELECT pg_advisory_xact_lock(%s)", [WRITER_LOCK])
         with running(settings()) as coordinator:
-            assert "No coordinator is active" in run_operator_command("doctor", exit_code=3).text
+            assert "No coordinator is active" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
             blocker.rollback()
             eventually(lambda: coordinator.writer.is_serving)
-            run_operator_command("doctor")
+            run_operator_command(OPERATOR_DOCTOR)
 
 
 def test_doctor_reports_asynchronous_synchronous_and_disconnected_replication(cluster: Cluster) -> None:
     set_up_with_log(f"--database {cluster.url}")
     with running(settings()):
-        assert "PostgreSQL replicates asynchronously" in run_operator_command("doctor").text
+        assert "PostgreSQL replicates asynchronously" in run_operator_command(OPERATOR_DOCTOR).text
         cluster.replicate_synchronously()
-        assert "PostgreSQL replicates synchronously" in run_operator_command("doctor").text
+        assert "PostgreSQL replicates synchronously" in run_operator_command(OPERATOR_DOCTOR).text
         cluster.stop_replica()
-        assert "none is connected" in run_operator_command("doctor", exit_code=3).text
+        assert "none is connected" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
 
 
 def test_a_backup_ends_and_is_recorded_while_the_synchronous_replica_is_down(cluster: Cluster) -> None:
@@ -484,7 +485,7 @@ def test_doctor_fails_if_commits_wait_for_another_replica_than_the_connected_one
     with running(settings()):
         cluster.query("ALTER SYSTEM SET synchronous_standby_names = 'another'")
         cluster.query("SELECT pg_reload_conf()")
-        assert "none is connected" in run_operator_command("doctor", exit_code=3).text
+        assert "none is connected" in run_operator_command(OPERATOR_DOCTOR, exit_code=3).text
         cluster.replicate_synchronously()
 
 
@@ -495,6 +496,6 @@ def test_coordinator_runs_and_doctor_warns_if_postgresql_hides_its_replication_t
     cluster.query("REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC")
     set_up_with_log(f"--database {cluster.url.replace('quorumseal@', 'limited@')}")
     with running(settings()):
-        shown = run_operator_command("doctor").text
+        shown = run_operator_command(OPERATOR_DOCTOR).text
     assert "hides its timeline" in shown
     assert "replicates asynchronously" in shown

@@ -41,6 +41,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.process_org import OPERATOR_DOCTOR
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, join_thread
 from tests.harness.web import http_get
 
@@ -225,7 +226,7 @@ def test_health_and_doctor_agree_about_a_faulty_artifact_bucket(status: int, cod
                 200,
                 503,
             ]
-            shown = " ".join(run_operator_command("doctor").text.split())
+            shown = " ".join(run_operator_command(OPERATOR_DOCTOR).text.split())
             assert shown.count("Uploads fail") == 1
             assert cause in shown
 
@@ -328,7 +329,7 @@ def test_doctor_checks_the_bucket_for_artifacts(s3: ObjectStorage, location: str
         file.write(
             f'[artifacts]\nmin_free_mib = 0\n[s3]\nendpoint = "{s3.endpoint}"\nartifacts = "{location}"'
         )
-    text = " ".join(run_operator_command("doctor", exit_code=None).text.split())
+    text = " ".join(run_operator_command(OPERATOR_DOCTOR, exit_code=None).text.split())
     assert message in text
     assert f"s3://{location}" in text
 

@@ -28,6 +28,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.process_org import OPERATOR_DOCTOR
 from tests.harness.waiting import eventually
 from tests.harness.web import http_get
 from tests.rules.delivery_helpers import SIGNERS, SITE, notes_with
@@ -203,7 +204,7 @@ def test_metrics_health_and_doctor_report_a_missing_witness_but_the_coordinator_
         with closing(HTTPConnection(coordinator.monitored)) as stranger:
             stranger.request("GET", "/health", headers={"Quorumseal-Challenge": "guess"})
             assert warning.reason.encode() not in stranger.getresponse().read()
-        assert warning.reason in run_operator_command("doctor").text
+        assert warning.reason in run_operator_command(OPERATOR_DOCTOR).text
         assert [
             http_get(coordinator.monitored, path)[0] for path in ("/ready", "/health", "/health?strict")
         ] == [

@@ -3,7 +3,7 @@
 
 import pytest
 
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.signer_agent.inspection.releases import package
 
 pytestmark = [pytest.mark.slow, pytest.mark.inspected]
@@ -25,7 +25,7 @@ def test_approvers_without_files_see_a_diff_and_a_backup_has_no_artifacts(team: 
 
     file, *_ = acme.run("bob", "review widget@1.1 --diff --json").json["diff"]["files"]
     assert [line["sign"] for hunk in file["hunks"] for line in hunk] == ["-", "+"]
-    assert "The artifact storage has 2 files" in acme.run(OPERATOR, "doctor").text
+    assert "The artifact storage has 2 files" in acme.run(OPERATOR, OPERATOR_DOCTOR).text
     acme.run(OPERATOR, "coordinator backup copy.backup")
     backup = (acme.computer(OPERATOR) / "copy.backup").read_bytes()
     assert not any(content in backup for content in contents.values())

@@ -15,7 +15,7 @@ import pytest
 
 from quorumseal.statements.size_limits import MIB, RELEASE_BYTES
 from tests.harness.large_status_file import create_with_required_status, data_directory, grow_status_file
-from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg, open_process_org
 from tests.harness.waiting import eventually
 from tests.harness.web import http_get
 
@@ -69,7 +69,7 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         revoke(team, "1")
         assert verdicts(team, "1 2") == ["release.revoked", None]
         assert health(metrics) == (200, ["status.releases_refused"])
-        assert "refuses releases" in team.run(OPERATOR, "doctor").text
+        assert "refuses releases" in team.run(OPERATOR, OPERATOR_DOCTOR).text
         assert 4.9 * MIB < status.stat().st_size <= 5 * MIB
 
         # Revocations are refused too. The status file is still readable, but health and doctor fail.
@@ -80,7 +80,7 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         )
         assert verdicts(team, "1 2") == ["release.revoked", None]
         assert health(metrics) == (503, ["status.revocations_refused"])
-        assert "may refuse revocations" in team.run(OPERATOR, "doctor", exit_code=3).text
+        assert "may refuse revocations" in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=3).text
         assert "quorumseal_status_file_bytes 7.3" in http_get(metrics, "/metrics")[1]
 
         # The administrators retire everything except two releases.

@@ -15,7 +15,7 @@ import pytest
 from quorumseal.cli.main import main as run_command
 from quorumseal.keys.key_loader import create_key_file
 from quorumseal.policy.fingerprints import read_fingerprint
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, THREE, ProcessOrg
 from tests.harness.threshold_org import ThresholdOrg
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
 
@@ -193,7 +193,7 @@ def test_an_existing_log_key_gets_a_second_key_that_doctor_checks(team: ProcessO
 
     team.stop()
     Path(second).write_bytes(Path(second).read_bytes()[:-40])
-    assert "is damaged" in team.run(OPERATOR, "doctor", exit_code=None).text
+    assert "is damaged" in team.run(OPERATOR, OPERATOR_DOCTOR, exit_code=None).text
     refused = team.run(OPERATOR, "coordinator run", exit_code=3)
     assert "key.second_key" in refused.text
     assert "propose a new log" in refused.text
