@@ -21,7 +21,7 @@ from tests.deploy.chart import CHART, Manifest, render, run_helm
 from tests.deploy.harness import CONTAINER, needs_caddy
 from tests.harness.object_storage import CREDENTIALS, ObjectStorage, running_object_storage
 from tests.harness.ports import free_address
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -148,7 +148,7 @@ def test_two_coordinators_start_from_the_charts_files_and_only_the_active_one_is
     path = pod["containers"][0]["readinessProbe"]["httpGet"]["path"]
     assert [request(probe, path).status for probe in probes.values()] == [200, 503]
     assert [request(probe, "/metrics").status for probe in probes.values()] == [200, 200]
-    assert "s3://private/acme" in team.run("first", "doctor", exit_code=None).out
+    assert "s3://private/acme" in team.run("first", OPERATOR_DOCTOR, exit_code=None).out
     team.run("first", "coordinator run --check")
     settings = team.computer("second") / "quorumseal-coordinator" / "coordinator.toml"
     settings.write_text(settings.read_text().replace("public/acme", "pubilc/acme"))

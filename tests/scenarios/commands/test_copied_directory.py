@@ -7,7 +7,7 @@ from typing import Final
 
 import pytest
 
-from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
 
@@ -107,14 +107,14 @@ def test_one_command_ends_the_warnings_of_a_restored_backup(team: ProcessOrg) ->
     team.release("1.0")
     team.release("1.1")
     assert team.run("restored", "list").text.count(WARNING) == 2
-    diagnosis = team.run("restored", OPERATOR_DOCTOR, exit_code=None)
+    diagnosis = team.run("restored", "doctor", exit_code=None)
     assert diagnosis.exit != 0
     assert WARNING in diagnosis.out
     assert diagnosis.text.count(WARNING) == 2
 
     team.confirm("restored", "key dismiss")
 
-    assert WARNING not in team.run("restored", OPERATOR_DOCTOR).text
+    assert WARNING not in team.run("restored", "doctor").text
 
 
 def test_a_rotated_key_is_checked_before_its_owner_has_used_it(team: ProcessOrg) -> None:
