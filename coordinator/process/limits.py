@@ -32,7 +32,7 @@ class Limits(Frozen):
     calls_per_connection: int = 8
     """The maximum number of concurrent RPCs on one connection. Additional RPCs queue in the client."""
     stranger_connections: int = 512
-    """How many connections can stay open without an authenticated RPC. Each can take up to 0.7 MiB."""
+    """How many connections can stay open without an authenticated RPC."""
     call_seconds: float = 180
     """The time limit for an RPC, from the first byte of the request to the last byte of the response."""
     auth_failure_seconds: float = 1
@@ -48,11 +48,6 @@ class Limits(Frozen):
     def calls_per_caller(self) -> int:
         """The maximum number of concurrent RPCs from one caller."""
         return max(1, self.calls // 16)
-
-    @property
-    def delayed_calls(self) -> int:
-        """How many RPCs can wait for their rejection. Each holds memory, and crowds out a valid RPC."""
-        return min(256, self.calls // 2)
 
 
 def raise_open_files() -> int:

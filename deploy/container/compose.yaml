@@ -29,7 +29,7 @@ services:
         - CMD
         - bash
         - -c
-        - exec 3<>/dev/tcp/127.0.0.1/7444 && printf 'GET /health HTTP/1.0\r\n\r\n' >&3 && [[ $$(cat <&3) = 'HTTP/1.0 200'* ]]
+        - exec 3<>/dev/tcp/127.0.0.1/7444 && printf 'GET /health HTTP/1.0\r\n\r\n' >&3 && [[ $$(cat <&3) = 'HTTP/1.1 200'* ]]
       interval: 10s
       start_period: 60s
     stop_grace_period: 60s

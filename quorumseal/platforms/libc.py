@@ -4,9 +4,11 @@
 import ctypes
 import os
 import sys
+from contextlib import suppress
 from typing import Final
 
 LIBC: Final = ctypes.CDLL("ucrtbase" if sys.platform == "win32" else None, use_errno=True)
+_M_ARENA_MAX: Final = -8
 """The C library that Python has already loaded, so that no directory is searched for it."""
 
 _USAGE_WORDS = 12  # The size of macOS's rusage_info_v0.
@@ -34,3 +36,13 @@ def measure_macos_memory(pid: int) -> int:
     if LIBC.proc_pid_rusage(pid, 0, usage):
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return int(usage[_FOOTPRINT_WORD])
+
+
+def use_one_heap() -> None:
+    """Make new threads share glibc's main heap (arena). Call this before gRPC starts its threads.
+
+    By default, each thread gets its own heap, which keeps the memory that was freed there. Data
+    arrives on any of gRPC's threads, so the peak memory would grow with the number of those threads.
+    """
+    with suppress(AttributeError):  # Other C libraries do not have this function.
+        LIBC.mallopt(_M_ARENA_MAX, 1)

@@ -28,10 +28,11 @@ HTTP_ATTACKS: Final = {
     "large head": _GET + (b"a: " + b"x" * 65_000 + b"\r\n") * 20,
     "carriage returns": _GET + (b" \r" * 32_700 + b"\n") * 20 + b"\r\n",
     "many headers": _POST + b"a:\n" * 25_000 + b"Content-Length: 9\r\n\r\n",
-    "allowed headers": _POST + b"a:\n" * 490 + b"Content-Length: 9\r\n\r\n",
+    "allowed headers": _POST + b"a:\n" * 980 + b"Content-Length: 9\r\n\r\n",
+    "many spaces": _GET + b"a:" + b" " * 130_000 + b"\0\r\n\r\n",
     "long query": b"GET /releases?" + b"a&" * 60_000 + b" HTTP/1.1\r\nHost: localhost\r\n\r\n",
-    "unfinished body": _POST + b"Content-Length: 1048576\r\n\r\n" + b" " * 1_048_000,
-    "large body": _POST + b"Content-Length: 1048576\r\n\r\n" + b" " * 1_048_576,
+    "unfinished body": _POST + b"Content-Length: 1048576\r\n\r\n" + b"x" * 1_048_000,
+    "large body": _POST + b"Content-Length: 1048576\r\n\r\n" + b"x" * 1_048_576,
     "many chunks": _POST + _CHUNKED + b"1\r\nx\r\n" * 40_000,
     "malformed chunk": b"HEAD /ready HTTP/1.1\r\nHost: localhost\r\n" + _CHUNKED + b"x\r\n",
     "pipelined": (_POST + b"Content-Length: 1\r\n\r\n{") * 4000,
@@ -72,11 +73,19 @@ def _repeated_header(value: bytes, count: int) -> bytes:
     return b"\x40\x01a%c%b" % (len(value), value) + b"\xbe" * (count - 1)
 
 
+def _scattered_bodies() -> bytes:
+    """Return tiny parts of eight messages, each of which keeps a whole read buffer of gRPC in memory."""
+    ignored = _frame(0x77, 0, 0, bytes(8150))
+    parts = [_frame(0, 0, stream, bytes(24)) + ignored for stream in range(1, 16, 2)]
+    return b"".join(parts) * 250
+
+
 GRPC_ATTACKS: Final = {
+    "scattered bodies": _calls(body_bytes=5) + _scattered_bodies(),
     "idle": b"",
     "unfinished bodies": _calls(body_bytes=65_535),
     "many headers": _calls(_repeated_header(b"xy", 215), body_bytes=65_535),
-    "canceled calls": _calls(_repeated_header(b"xy", 215), canceled=200),
+    "canceled calls": _calls(_repeated_header(b"xy", 215), canceled=40),
     "large heads": _calls(_repeated_header(b"x" * 120, 16_000)),
     "invalid headers": _calls(_repeated_header(b"\xff", 200)),
     "invalid path": _calls(path=b"/\xff"),

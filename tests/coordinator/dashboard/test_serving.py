@@ -289,11 +289,12 @@ def is_dropped(connection: socket.socket) -> bool:
     [
         pytest.param(b"Cookie: " + b"x" * 130_000 + b"\r\n\r\n", 1, id="large cookie"),
         pytest.param(b"Cookie: " + b"x" * 132_000 + b"\r\n\r\n", 0, id="head too large"),
-        pytest.param(b"a:\r\n" * 497 + b"\r\n", 1, id="500 lines"),
-        pytest.param(b"a:\r\n" * 498 + b"\r\n", 0, id="501 lines"),
+        pytest.param(b"a:\r\n" * 994 + b"\r\n", 1, id="most headers"),
+        pytest.param(b"a:\r\n" * 995 + b"\r\n", 0, id="too many headers"),
+        pytest.param(b"a:" + b" \t" * 500 + b"b\r\n\r\n", 0, id="too many spaces"),
         pytest.param(b"Content-Length: 1000000\r\n\r\n" + bytes(1_000_000), 1, id="large body"),
         pytest.param(CHUNKED + b"1\r\nx\r\n" * 9 + b"0\r\n\r\n", 1, id="a few chunks"),
-        pytest.param(CHUNKED + b"1\r\nx\r\n" * 300 + b"0\r\n\r\n", 0, id="too many chunks"),
+        pytest.param(CHUNKED + b"1\r\nx\r\n" * 500 + b"0\r\n\r\n", 0, id="too many chunks"),
         pytest.param(b"\r\n" + POST + b"\r\n", 1, id="pipelined"),
     ],
 )

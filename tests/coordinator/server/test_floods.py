@@ -2,6 +2,7 @@
 """Floods the ports of a real coordinator, which must stay small and quiet, and keep serving its members."""
 
 import re
+import subprocess
 import time
 from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from functools import partial
@@ -21,7 +22,7 @@ from tests.harness.strangers import (
     connect_to_http,
     flooding,
 )
-from tests.harness.waiting import eventually
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 pytestmark = pytest.mark.slow
 
@@ -87,6 +88,13 @@ def test_a_veto_is_logged_while_the_http_ports_are_flooded(team: ProcessOrg, ser
     assert team.state("1.0") == "rejected"
 
 
+def test_the_health_check_of_the_compose_file_passes(server: Server) -> None:
+    compose = (Path(__file__).parents[3] / "deploy/container/compose.yaml").read_text()
+    (check,) = re.findall(r"exec 3<>/dev/tcp/.*", compose)
+    script = check.replace("$$", "$").replace("127.0.0.1/7444", server.health.replace(":", "/"))
+    subprocess.run(["bash", "-c", script], check=True, timeout=MAX_WAIT_SECONDS)
+
+
 def test_the_health_check_passes_while_the_dashboard_is_flooded(server: Server) -> None:
     with flooding_http(server.dashboard, 2) as opened:
         eventually(lambda: sum(opened.values()) > 300)
@@ -112,8 +120,12 @@ def test_no_attack_on_any_port_reaches_the_application_log(team: ProcessOrg, ser
 @pytest.mark.deep("extended")
 def test_a_minute_of_attacks_on_every_port_takes_less_than_512_mib(team: ProcessOrg, server: Server) -> None:
     threads = server.threads
+    connect_to_api = partial(connect_as_stranger, team.address)
+    # Unfinished bodies take the most memory while other calls keep the coordinator busy.
+    bodies = {"scattered bodies": GRPC_ATTACKS["scattered bodies"]}
     with (
-        flooding(partial(connect_as_stranger, team.address), GRPC_ATTACKS, round_seconds=60) as to_api,
+        flooding(connect_to_api, GRPC_ATTACKS, round_seconds=60) as to_api,
+        flooding(connect_to_api, bodies, round_seconds=60),
         flooding_http(server.dashboard, 30) as to_dashboard,
         flooding_http(server.health, 30) as to_health,
     ):

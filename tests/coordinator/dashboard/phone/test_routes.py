@@ -114,7 +114,7 @@ def test_the_relay_accepts_only_decisions_signed_by_a_listed_passkey(by: str, ac
 
 @pytest.mark.parametrize("path", ["decisions", "enrollments"])
 def test_an_oversized_or_malformed_request_body_is_refused(path: str, acme: PhoneRelay) -> None:
-    assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "statement.too_large"}
+    assert call(acme, path, b"x" * (MAX_BODY_BYTES + 1)) == {"code": "statement.too_large"}
     assert call(acme, path, b"[" * 1000) == {"code": "statement.too_large"}
     assert call(acme, path, b"[") == {"code": "format.malformed"}
 
