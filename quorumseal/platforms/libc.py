@@ -8,9 +8,9 @@ from contextlib import suppress
 from typing import Final
 
 LIBC: Final = ctypes.CDLL("ucrtbase" if sys.platform == "win32" else None, use_errno=True)
-_M_ARENA_MAX: Final = -8
 """The C library that Python has already loaded, so that no directory is searched for it."""
 
+_M_ARENA_MAX = -8  # An option of glibc's mallopt.
 _USAGE_WORDS = 12  # The size of macOS's rusage_info_v0.
 _FOOTPRINT_WORD = 9  # The position of its ri_phys_footprint.
 

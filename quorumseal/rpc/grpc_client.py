@@ -50,7 +50,7 @@ from quorumseal.rpc.transport import (
 )
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposal_document import Proposal
-from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.attachments import MAX_FETCHED_BYTES, Attachment
 from quorumseal.statements.policy_settings import MAX_HOLDERS, check_release_name
 
 CALL_SECONDS: Final = 10.0
@@ -108,7 +108,7 @@ class GrpcTransport:
         allow_large = False
         ends_at = time.monotonic() + TRANSFER_SECONDS
 
-        while remaining:
+        while remaining and sum(len(received.data) for received in attachments.values()) < MAX_FETCHED_BYTES:
             batch = remaining[:MAX_DIGESTS_PER_CALL]
             remaining = remaining[MAX_DIGESTS_PER_CALL:]
             call_seconds = TRANSFER_SECONDS if allow_large else CALL_SECONDS

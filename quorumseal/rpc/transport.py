@@ -155,7 +155,7 @@ class Transport(LogSource, Protocol):
         """Send a checkpoint that this agent has cosigned as a witness."""
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        """Return the requested attachments by digest, omitting any that are not available."""
+        """Return the available attachments by digest. The download stops at ``MAX_FETCHED_BYTES``."""
 
     def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
         """Upload a chunk, and return how much of the file the coordinator has. See ``artifact_transfer``."""

@@ -11,11 +11,9 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.rpc.transport import MIN_BYTES_PER_SECOND, Transport
-from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, Attachment
+from quorumseal.statements.attachments import MAX_FETCHED_BYTES, Attachment
 from signer_agent.replica.database import ReplicaDatabase
 
-MAX_FETCHED_BYTES: Final = 4 * MAX_ATTACHED_BYTES
-"""The size at which one download stops, so that a signer and the coordinator cannot exhaust memory."""
 MAX_FETCH_SECONDS: Final = 30.0
 _DIGESTS_PER_RPC: Final = 50
 _EXPECTED_RPC_SECONDS: Final = 0.5

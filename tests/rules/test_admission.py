@@ -11,8 +11,20 @@ from quorumseal.replay.statement_checks import find_decided_request
 from quorumseal.rules import admission
 from quorumseal.rules.admission import check_admissible
 from quorumseal.statements.notes import Evidence, RequestNotes
-from tests.harness.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
-from tests.harness.in_memory_org import ROLES, InMemoryOrg
+from tests.harness.documents import (
+    DAY,
+    MINUTE,
+    START,
+    approval,
+    names,
+    need,
+    rejection,
+    rule,
+    sign,
+    signer,
+    subject,
+)
+from tests.harness.in_memory_org import POLICY, QUORUM, ROLES, InMemoryOrg
 from tests.harness.keys import key
 from tests.kernel.results import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
 from tests.rules.submission_helpers import approves, asks, attempt, org_releasing, rejects, sends
@@ -54,6 +66,7 @@ def files(count: int) -> dict[str, Any]:
         ("rita", notes(evidence=(SCAN, SCAN)), "request.file_name duplicate"),
         ("rita", {"artifacts": (subject("a;b"),)}, "request.file_name character"),
         ("rita", files(1000), "statement.too_large"),
+        ("rita", files(870), "statement.too_large files"),
     ],
 )
 def test_a_valid_request_is_admitted_and_each_invalid_one_gets_its_error_code(
@@ -82,6 +95,19 @@ def test_a_request_is_refused_if_its_required_approvals_would_exceed_the_size_li
     monkeypatch.setattr(admission, "MAX_QUORUM_BYTES", 20_000)
     assert asks(InMemoryOrg(), **files(5)) == OK
     assert asks(InMemoryOrg(), **files(15)) == "request.too_large"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("action", ["hold", "revoke"])
+def test_a_large_release_can_be_stopped_by_a_much_larger_quorum(action: str) -> None:
+    people = [f"person{number}" for number in range(30)]
+    rules = (rule("release", QUORUM, "managers"), rule(action, (need("staff", 30),), "managers"))
+    org = InMemoryOrg(signers=(*POLICY.signers, *(signer(name, "staff") for name in people)), rules=rules)
+    org.release(**files(865))
+
+    stop = org.submit_request(action=action, **files(865), **notes(reason=FOREIGN, ticket="T" * 200))
+    org.approve(stop, " ".join(people), "staff")
+    assert org.ceremony_state_of(stop).is_committed
 
 
 def test_an_unsigned_draft_gets_the_same_admission_errors_as_a_signed_statement() -> None:

@@ -61,6 +61,8 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
         ((256 << 10) + 1, [], "statement.too_large attachments"),
         (1 << 20, [1 << 20], "statement.too_large attachments"),  # a text that is also called evidence
         (20, [16 << 20], "statement.too_large attachments"),
+        (20, [7 << 20] * 2, OK),
+        (20, [7 << 20] * 3, "statement.too_large attachments"),  # one file that is listed three times
     ],
 )
 def test_a_reason_or_evidence_attachment_over_its_size_limit_is_refused(

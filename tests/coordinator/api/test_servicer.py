@@ -8,12 +8,14 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file
-from quorumseal.kernel.statements import Rejection
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.kernel.verifier import Bundle
+from quorumseal.replay.key_blocks import keys_of
 from quorumseal.rpc.protobuf_conversion import read_envelope
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES, SALT_BYTES, Attachment
-from quorumseal.statements.notes import DecisionNotes, Evidence
+from quorumseal.statements.notes import DecisionNotes, Evidence, KeyBlock, Veto
 from tests.harness.documents import names, sign
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, now
 from tests.harness.waiting import eventually
@@ -91,6 +93,51 @@ def test_a_statement_with_the_wrong_attachments_is_refused_and_nothing_is_stored
     assert error_of(rita.submit, sign(draft, "rita"), sent).code_and_cause == code
     assert not grpc_org.state.open_ceremonies
     assert not rita.get_attachments([attachment.digest for attachment in sent])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [Veto, KeyBlock])
+def test_the_reason_of_a_stop_with_unreadable_notes_obeys_the_limit_for_texts(
+    grpc_org: GrpcOrg, kind: type[Statement]
+) -> None:
+    grpc_org.link("rita").submit(sign(grpc_org.draft(evidence=evidence(LONG)), "rita"), [LONG])
+    policy = grpc_org.state.policy
+    fields: dict[str, Any] = {
+        "policy": policy.digest,
+        "owner": "dan",
+        "keys": keys_of("dan", policy, grpc_org.state.root),
+    }
+    if kind is Veto:
+        fields = {
+            "first_policy": policy.digest,
+            "product": "widget",
+            "version": "1.0",
+            "action": Action.RELEASE,
+        }
+
+    def submit(reason: Attachment, *sent: Attachment) -> None:
+        stop = kind(
+            signer="dan", signed_at=now(), notes={"later": OTHER.digest}, **fields | {"reason": reason.digest}
+        )
+        grpc_org.link("dan").submit(sign(stop, "dan"), sent)
+
+    size = grpc_org.state.size
+    assert error_of(submit, LONG).code_and_cause == "attachment.mismatch missing"
+    assert error_of(submit, LONG, LONG).code_and_cause == "statement.too_large attachments"
+    assert grpc_org.state.size == size
+
+    submit(REASON, REASON)
+    assert grpc_org.state.blocked or not grpc_org.state.open_ceremonies
+
+
+@pytest.mark.slow
+def test_a_download_of_attachments_stops_at_its_size_limit(
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = [attached((2 << 20) + number) for number in range(3)]
+    grpc_org.link("rita").submit(sign(grpc_org.draft(evidence=evidence(*files)), "rita"), files)
+    monkeypatch.setattr("quorumseal.rpc.grpc_client.MAX_FETCHED_BYTES", 3 << 20)
+    assert len(grpc_org.link("dan").get_attachments([file.digest for file in files])) == 2
 
 
 @pytest.mark.slow
