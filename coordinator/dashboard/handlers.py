@@ -48,13 +48,14 @@ class PageHandlers:
         """Render the list of waiting releases, and of the releases in the selected period."""
         days = self._days()
         records, is_complete = self._snapshot.releases_in(days)
-        rows = [row for row in map(row_of, records) if days.period.has(row.at)]
+        # Only one record is in memory at a time, because a member can make each of them large.
+        summaries = [(row_of(record), timing_of(record)) for record in records]
+        rows = [row for row, _ in summaries if days.period.has(row.at)]
         ended = [row for row in rows if row.has_ended]
         ended.sort(key=lambda row: row.at, reverse=True)
 
-        timings = [timing_of(record) for record in records]
         approved = [
-            timing for timing in timings if timing.approved_at and days.period.has(timing.approved_at)
+            timing for _, timing in summaries if timing.approved_at and days.period.has(timing.approved_at)
         ]
 
         # The earliest deadline comes first, and rows without a deadline come last.

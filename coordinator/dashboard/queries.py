@@ -60,11 +60,11 @@ class LogSnapshot:
         newest = self.history.find(index_keys.COMMITS, newest=1)
         return Days.month_of(newest[0].entry.at if newest else self.at)
 
-    def releases_in(self, days: Days) -> tuple[list[ReleaseRecord], bool]:
+    def releases_in(self, days: Days) -> tuple[Iterator[ReleaseRecord], bool]:
         """Return the releases approved or first requested in a period, and whether that list is complete."""
         lookups = index_keys.COMMITS, index_keys.releases()
         names, is_complete = self.find_names([(index_key, days) for index_key in lookups], MAX_RELEASES)
-        return list(self.records(names)), is_complete
+        return self.records(names), is_complete
 
     def find_names(self, searches: Iterable[tuple[str, Days]], max_entries: int) -> tuple[list[_Name], bool]:
         """Return the newest releases that have an index key in a period, and whether that is all."""
