@@ -55,8 +55,8 @@ _TRANSFER_BYTE_COST: Final = 1e-9
 _TRANSFERS: Final = frozenset({"PutArtifact", "GetArtifact"})
 _REFLECTION: Final = "ServerReflectionInfo"
 _MAX_ABORT_SECONDS: Final = 10
-MAX_WAITING_STRANGERS: Final = 4
-"""Other strangers are rejected at once, because gRPC can buffer over 20 MiB for an RPC that nobody reads."""
+_MAX_DELAYED_CALLS: Final = 256
+"""Each delayed RPC holds its parsed headers, which compression can make much larger than what was sent."""
 MAX_PLAIN_BYTES: Final = MIB
 """The size limit for a request that contains no attachments, policy proposal, or artifact."""
 _LARGE_REQUESTS: Final = (
@@ -80,8 +80,6 @@ class CallDispatcher:
         self._transfer_accounts = defaultdict[str, CallerUsage](
             partial(CallerUsage, limits, for_transfers=True)
         )
-        self._unknown_callers = asyncio.Semaphore(MAX_WAITING_STRANGERS)
-        self._unknown_jobs = asyncio.Semaphore(MAX_WAITING_STRANGERS)
 
         self._delayed: set[asyncio.Task[None]] = set()
         self._closing = False
@@ -179,10 +177,8 @@ class CallDispatcher:
         try:
             caller = await self._identify(method, metadata)
         except QuorumsealError:
-            if self._unknown_callers.locked():
-                raise
-            async with self._unknown_callers:  # The caller may have an invitation that is not loaded yet.
-                await self._delay(partial(asyncio.sleep, self._limits.auth_failure_seconds))
+            # The caller may have an invitation that is not loaded yet.
+            await self._delay(partial(asyncio.sleep, self._limits.auth_failure_seconds))
             self._require_serving()
             caller = await self._identify(method, metadata)
         self.connections.record_caller(context.peer(), caller.account)
@@ -195,9 +191,7 @@ class CallDispatcher:
 
     async def _identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
         if method == "RequestReleaseForJob":
-            require(not self._unknown_jobs.locked(), "coordinator.busy")
-            async with self._unknown_jobs:  # This can wait for the keys of the CI provider.
-                return await self._authenticator.identify_job(metadata)
+            return await self._authenticator.identify_job(metadata)
         return self._authenticator.identify(method, metadata)
 
     def _account_of(self, caller: Caller, method: str) -> CallerUsage:
@@ -213,8 +207,8 @@ class CallDispatcher:
         self._authenticator.require_serving()
 
     async def _delay(self, wait: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Throttle an RPC that may be rejected. Skip the delay if delayed RPCs would crowd out valid RPCs."""
-        if len(self._delayed) >= self._limits.calls // 2:
+        """Throttle an RPC that may be rejected. Skip the delay if too many RPCs are delayed already."""
+        if len(self._delayed) >= min(_MAX_DELAYED_CALLS, self._limits.calls // 2):
             return
 
         delay = asyncio.create_task(wait())

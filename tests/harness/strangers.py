@@ -82,6 +82,10 @@ def _scattered_bodies() -> bytes:
 
 GRPC_ATTACKS: Final = {
     "scattered bodies": _calls(body_bytes=5) + _scattered_bodies(),
+    # These settings allow no response data, so the health checks stay open.
+    "unread responses": _frame(4, 0, 0, b"\0\4" + bytes(4))
+    + _calls(path=b"/grpc.health.v1.Health/Check", body_bytes=5)
+    + _scattered_bodies(),
     "idle": b"",
     "unfinished bodies": _calls(body_bytes=65_535),
     "many headers": _calls(_repeated_header(b"xy", 215), body_bytes=65_535),

@@ -4,6 +4,7 @@
 import re
 import socket
 import ssl
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -91,6 +92,23 @@ def test_the_network_with_the_most_connections_loses_its_oldest(tmp_path: Path) 
             client = connections[-1].getsockname()
             eventually(lambda: client in dict(org.api._dispatcher.connections._connections).values())  # noqa: B023
         eventually(lambda: [*map(is_open, connections)] == [True, False, False, True, True])
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="for lack of TCP_INFO")
+def test_only_the_stranger_who_has_sent_the_most_is_disconnected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coordinator.api.connections.MAX_STRANGER_BYTES", 1 << 20)
+    with GrpcOrg(str(tmp_path / "database"), idle_seconds=3600) as org:
+        poll = long_poll(org, "dan")
+        large, small = (org.enter_context(connect_as_stranger(org.address)) for _ in range(2))
+        large.sendall(UNKNOWN_FRAME * 50)
+        small.sendall(UNKNOWN_FRAME * 20)
+        eventually(lambda: not is_open(large), seconds=20)  # gRPC's own keepalive would take longer.
+        assert is_open(small)
+
+        org.submit_request()
+        assert poll.result(MAX_WAIT_SECONDS)
 
 
 def long_poll(org: GrpcOrg, name: str) -> Any:

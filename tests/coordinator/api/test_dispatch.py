@@ -125,9 +125,9 @@ def test_a_flood_of_unauthenticated_rpcs_does_not_lock_out_members(tmp_path: Pat
         strangers: list[Any] = []
         for _ in range(5):
             strangers.extend(open_silent_calls(grpc_org, 8, ()))
-            eventually(lambda: sum(not stranger.done() for stranger in strangers) == 4)
+            eventually(lambda: sum(not stranger.done() for stranger in strangers) == 8)
         grpc_org.approve(grpc_org.submit_request())
-        assert sum(not stranger.done() for stranger in strangers) == 4, "those wait for their error"
+        assert sum(not stranger.done() for stranger in strangers) == 8, "those wait for their error"
 
 
 @pytest.mark.slow
