@@ -175,7 +175,7 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         lambda draft: setattr(draft, "config_type", "application/octet-stream"),
         "only some runtimes run",
     ),
-    "an image that is marked as an attestation": (_mark_image_as_attestation, "each once"),
+    "an image that is marked as an attestation": (_mark_image_as_attestation, "a platform twice"),
     "an attestation with a layer": (lambda draft: add_attestation(draft, EVIL, LAYER), "as if it were an"),
     "an attestation with a command": (
         lambda draft: add_attestation(draft, settings=EVIL_SETTINGS),

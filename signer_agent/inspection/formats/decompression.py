@@ -206,8 +206,11 @@ def unpack(
         decompressor = _decompressor(compression)
         yield from inflate(decompressor, data, packed, budget)
 
-        data = _skip_padding(decompressor.unused_data, packed)
-        if not data:
+        # Zeros may pad only the last stream, because gzip and bzip2 stop at them.
+        data = decompressor.unused_data
+        while len(data) < _MAGIC_BYTES and (more := next(packed, b"")):
+            data += more
+        if not any(chunk.strip(b"\0") for chunk in chain([data], packed)):
             return
 
         # Some installers read the trailing data, others ignore it, and pip may treat the whole file as a zip.
@@ -216,17 +219,6 @@ def unpack(
             raise AmbiguousArchiveError("there is extra data after the end of the compressed stream")
         if single_stream:
             raise SeveralStreamsError("there are several compressed streams, but some installers read one")
-
-
-def _skip_padding(data: bytes, packed: Iterator[bytes]) -> bytes:
-    """Skip the zeros after a stream, and return enough of what follows to recognize its format."""
-    data = data.lstrip(b"\0")
-    while len(data) < _MAGIC_BYTES:
-        more = next(packed, b"")
-        if not more:
-            break
-        data = (data + more).lstrip(b"\0")
-    return data
 
 
 def inflate(

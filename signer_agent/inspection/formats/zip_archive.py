@@ -13,7 +13,7 @@ This reader therefore requires the archive to be exactly the following sequence,
 3. optionally the signing block of an Android app;
 4. the central directory;
 5. optionally the zip64 end record and its locator;
-6. the end record and its comment.
+6. the end record and a short comment.
 
 Every value that is stored twice must be equal in both places, and compressed data must end exactly where the
 directory says. A flag or an extra field is accepted only if it is known not to affect what is installed.
@@ -46,6 +46,9 @@ _LOCAL: Final = struct.Struct("<4s5H3L2H")
 _SIGNATURE: Final = re.compile(rb"PK(?:\x01\x02|\x03\x04|\x05\x06|\x06[\x06\x07]|\x07\x08)")
 _END_SEARCH_BYTES: Final = 128 << 10
 """This is twice the longest comment, because readers disagree on how far back the end record can be."""
+_MAX_COMMENT_BYTES: Final = 8 << 10
+"""libarchive looks for the end records only in the last 16 KiB."""
+_ISO_9660_OFFSET: Final = 32_769
 _MAX_LIST_BYTES: Final = 24 << 20
 _SIGNING_BLOCK_END: Final = struct.Struct("<Q16s")
 _MAX_SIGNING_BLOCK_BYTES: Final = 1 << 20
@@ -71,6 +74,7 @@ _HARMLESS_EXTRA_FIELD: Final = re.compile(
 )
 """Matches a whole field. If one is malformed, some versions of uv search the file for another archive."""
 _PROGRAM_IN_FRONT: Final = "program in front of the zip"
+_PLAIN_ZIP: Final = "an archive that zip has made, with compression and without a comment"
 _DISAGREE: Final = "the zip's central directory and its other records disagree"
 
 
@@ -152,6 +156,9 @@ def has_zip_at_end(descriptor: int, size: int) -> bool:
 
 def read_zip(descriptor: int, size: int, collector: FileCollector, file_name: str) -> None:
     """Validate the structure of a zip, and add all of its files and directories to the collector."""
+    if pread(descriptor, 5, _ISO_9660_OFFSET) == b"CD001":
+        raise AmbiguousArchiveError("libarchive would unpack the zip as a CD image", remedy=_PLAIN_ZIP)
+
     directory = _find_directory(descriptor, size)
     members = sorted(_list_members(descriptor, directory), key=lambda member: member.start)
     if file_name.endswith(".whl"):
@@ -264,18 +271,23 @@ def _read_data(descriptor: int, member: ZipMember, start: int, budget: ResourceB
 
 def _find_directory(descriptor: int, size: int) -> _Directory:
     """Return the one central directory that all end records describe."""
-    end = max(_list_ends(descriptor, size), default=-1)
-    if end < 0:
+    ends = _list_ends(descriptor, size)
+    if not ends:
         raise UnreadableArtifactError("the archive is truncated")
 
+    end = ends[-1]
     record = pread(descriptor, size - end, end)
     _, *values, comment_length = _END.unpack_from(record)
-    if len(record) != _END.size + comment_length or _SIGNATURE.search(record, _END.size):
-        raise AmbiguousArchiveError("there is extra data after the end of the archive")
+    # With a comment, the record's own fields are far enough from the end to begin another record.
+    has_odd_comment = comment_length > _MAX_COMMENT_BYTES or (comment_length and _SIGNATURE.search(record, 4))
+    if len(record) != _END.size + comment_length or has_odd_comment:
+        raise AmbiguousArchiveError("there is extra data after the end of the archive", remedy=_PLAIN_ZIP)
 
     locator = pread(descriptor, _LOCATOR_64.size, max(0, end - _LOCATOR_64.size))
     if locator.startswith(b"PK\6\7"):
         # Python follows a locator whenever there is one, and other readers only if a value has overflowed.
+        if len(ends) > 1:  # BusyBox lacks zip64, and falls back on an earlier record.
+            raise AmbiguousArchiveError("the zip64 archive has a second end record", remedy=_PLAIN_ZIP)
         end -= _LOCATOR_64.size + _END_64.size
         _check_agreement(end >= 0 and _LOCATOR_64.unpack(locator)[1:] == (0, end, 1))
         values = _read_zip64_end(descriptor, end, values)

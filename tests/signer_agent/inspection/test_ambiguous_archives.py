@@ -97,12 +97,12 @@ AMBIGUOUS = {
     ),
     "a hard link to a file of the computer": ("w.deb", debian(hard_link("./a", "./etc/shadow"))),
     "a control file among the installed files": ("w.deb", debian(entry("./DEBIAN/postinst"))),
-    "a name that is not UTF-8": ("w.deb", debian(with_field(entry("./a"), 2, b"\xff"))),
+    "a name that is not UTF-8": ("w.deb", debian(with_field(entry("./a"), 2, b"\xe9"))),
     "a zip with the name of a script": ("install.sh", zipped({"install.sh": CHECK})),
 }
 REMEDIES = {
-    "a class that Java does not find": 'a path without "./", "//", or a backslash',
-    "a name that Python cuts short": 'a path without "./", "//", or a backslash',
+    "a class that Java does not find": 'a path without "./", "//", a backslash, or a suffix such as ";1"',
+    "a name that Python cuts short": 'a path without "./", "//", a backslash, or a suffix such as ";1"',
     "a name in an undeclared encoding": "a zip that marks its names as UTF-8",
     "a name that is not UTF-8": "names in UTF-8",
 }

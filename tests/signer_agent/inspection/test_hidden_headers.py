@@ -64,7 +64,7 @@ def test_a_zip_in_a_gzip_header_is_found_wherever_an_installer_stops_searching(d
 )
 def test_a_tar_archive_that_also_begins_like_compressed_data_is_refused(start: bytes) -> None:
     header = with_field(entry("x", record(b"path", b"w/a"), kind=b"x"), 0, start)
-    assert "read as compressed data" in read(tar(header, entry("w/a")), "widget.tar").incomplete
+    assert "read as another format" in read(tar(header, entry("w/a")), "widget.tar").incomplete
 
 
 @pytest.mark.parametrize("name", ["install.zsh", "install.bin", "INSTALL.SH", "widget.x86_64", "tool.pyz"])

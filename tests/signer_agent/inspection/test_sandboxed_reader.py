@@ -279,7 +279,7 @@ def test_an_archive_that_cannot_be_read_completely_reports_the_reason(
             "duplicates",
             ("package.json",),
         ),
-        ("hidden in the first directory", tgz(entry("\n/a")), "misleading", ("\n/a",)),
+        ("hidden in the first directory", tgz(entry("\u202e/a")), "misleading", ("\u202e/a",)),
         ("hidden in a name", tgz(entry("p/a"), entry("p/\u202esj.b")), "misleading", ("\u202esj.b",)),
         ("a link in a zip that leads out", _with_link("a", "../b"), "outside", ("a -> ../b",)),
     ],
