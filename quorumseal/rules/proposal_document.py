@@ -5,22 +5,22 @@ Every command loads the transports, which only carry proposals. They import this
 such as ``approve`` does not load the code that checks and signs policies. Other code imports ``proposals``.
 """
 
+from functools import cached_property
 from typing import Annotated, Final
 
 from quorumseal.errors import require
-from quorumseal.kernel.documents import are_distinct
+from quorumseal.kernel.documents import are_distinct, read_payload
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Signature
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
-from quorumseal.replay.policy_lookup import read_policy, read_root
 
 MAX_ROOT_MEMBERS: Final = MAX_SIGNATURES
 """Each member's signature costs the coordinator and every agent a verification and a quorum calculation."""
 
 
-class Proposal(JsonObject, kw_only=True):
+class Proposal(JsonObject, dict=True, kw_only=True):
     """A proposed policy, optionally with a new root, and the unverified signatures collected so far."""
 
     root_payload: Base64 | None = None
@@ -35,11 +35,12 @@ class Proposal(JsonObject, kw_only=True):
         for signatures in (self.root_signatures, self.policy_signatures):
             require(are_distinct(signature.keyid for signature in signatures), "format.malformed")
 
-    @property
+    @cached_property
     def root(self) -> Root | None:
-        return None if self.root_payload is None else read_root(self.root_payload)
+        return None if self.root_payload is None else read_payload(self.root_payload, Root)
 
-    @property
+    @cached_property
     def policy(self) -> Policy:
         """The proposed policy. Its digest also identifies the proposal."""
-        return read_policy(self.policy_payload)
+        # The shared cache of policies would also keep the proposals that are refused.
+        return read_payload(self.policy_payload, Policy)

@@ -9,6 +9,7 @@ from quorumseal.replay import index_keys
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from tests.harness.documents import sign, subject
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.kernel.results import OK
 from tests.release_key.harness import listing
 from tests.rules.delivery_helpers import SIGNED_FILE, SITE, report_signed, signed_list, with_targets
 
@@ -22,6 +23,13 @@ def org() -> InMemoryOrg:
 
 def count_entries(org: InMemoryOrg, file: Subject) -> int:
     return len(org.store.find(index_keys.released_file(None, file.digest.sha256)))
+
+
+def test_the_lists_of_one_release_have_a_quota(org: InMemoryOrg, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorumseal.rules.admission.MAX_SIGNED_BYTES", 600)
+    request = org.release()
+    lists = [signed_list(request, subject(f"{number}.exe", b"%d" % number)) for number in range(3)]
+    assert [report_signed(org, request, signed) for signed in lists] == [OK, OK, "statement.too_large"]
 
 
 def test_a_list_is_logged_once_for_each_target_and_never_counts_as_approved(org: InMemoryOrg) -> None:

@@ -6,7 +6,9 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel import signers
 from quorumseal.kernel.statements import Statement
+from quorumseal.replay import policy_lookup
 from quorumseal.replay.statement_checks import find_decided_request
 from quorumseal.rules import admission
 from quorumseal.rules.admission import check_admissible
@@ -108,6 +110,40 @@ def test_a_large_release_can_be_stopped_by_a_much_larger_quorum(action: str) -> 
     stop = org.submit_request(action=action, **files(865), **notes(reason=FOREIGN, ticket="T" * 200))
     org.approve(stop, " ".join(people), "staff")
     assert org.ceremony_state_of(stop).is_committed
+
+
+def test_a_signers_requests_for_one_version_and_action_have_a_quota(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(admission, "MAX_SIGNED_BYTES", 12_000)
+    org = InMemoryOrg()
+    for version in "1.0-rc", "1.0-RC":  # A veto loads the requests for every spelling of its version.
+        org.cancel(org.submit_request(version=version, **files(15)), "rita")
+
+    assert attempt(org, org.submit_request, version="1.0-rc") == "request.quota size"
+    assert attempt(org, org.submit_request, "alice", version="1.0-rc") == OK
+    assert attempt(org, org.submit_request, action="break-glass", version="1.0-rc") == OK
+    assert attempt(org, org.submit_request, version="2.0") == OK
+
+
+def test_a_signers_open_requests_count_toward_that_quota(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(admission, "MAX_SIGNED_BYTES", 12_000)
+    org = InMemoryOrg()
+    first, _ = (org.submit_request(version=version, **files(15)) for version in ("1.0", "2.0"))
+    assert attempt(org, org.submit_request, version="3.0") == "request.quota size"
+
+    org.cancel(first, "rita")
+    assert attempt(org, org.submit_request, version="3.0") == OK
+
+
+def test_neither_a_proposed_policy_nor_a_long_key_enters_a_shared_cache() -> None:
+    org = InMemoryOrg()
+    long_key = replace(key("erin"), public="A" * 2000)
+    proposal = org.propose(signers=(*POLICY.signers, replace(signer("erin", "managers"), keys=(long_key,))))
+
+    caches = (policy_lookup.read_policy, signers._load_cached_key)
+    before = [cache.cache_info() for cache in caches]
+    assert replace(proposal, policy_signatures=()).policy.signers[-1].keys == (long_key,)
+    assert signers.load_key(long_key) is None
+    assert [cache.cache_info() for cache in caches] == before
 
 
 def test_an_unsigned_draft_gets_the_same_admission_errors_as_a_signed_statement() -> None:
