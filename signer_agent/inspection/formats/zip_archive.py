@@ -74,7 +74,7 @@ _HARMLESS_EXTRA_FIELD: Final = re.compile(
 )
 """Matches a whole field. If one is malformed, some versions of uv search the file for another archive."""
 _PROGRAM_IN_FRONT: Final = "program in front of the zip"
-_PLAIN_ZIP: Final = "an archive that zip has made, with compression and without a comment"
+_PLAIN_ZIP: Final = "a compressed zip without a comment"
 _DISAGREE: Final = "the zip's central directory and its other records disagree"
 
 

@@ -5,17 +5,22 @@ Every archive follows from its kind and its seed.  All payloads are inert text, 
 further than one directory out of the place where the package is installed.
 """
 
+import bz2
 import gzip
+import itertools
 import lzma
+import re
 import struct
 import tarfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from random import Random
 from zlib import crc32
 
 from tests.signer_agent.inspection.archives import deb, entry, record, tar, with_field
+from tests.signer_agent.inspection.polyglots import APPLE_ATTRIBUTE, gzip_that_is_tar, tar_that_is_gzip
 from tests.signer_agent.inspection.raw_zip import (
     Member,
     extra_field,
@@ -46,6 +51,10 @@ FILE_NAMES = {
     "sdist": "w-1.1.tar.gz",
     "npm": "w-1.1.tgz",
     "deb": "w_1.1_all.deb",
+    "tar": "w-1.1.tar",
+    "tar.gz": "w-1.1.tar.gz",
+    "tar.bz2": "w-1.1.tar.bz2",
+    "tar.xz": "w-1.1.tar.xz",
 }
 REQUIRED_FILES = {
     "wheel": {
@@ -59,9 +68,16 @@ REQUIRED_FILES = {
         "backend.py": BACKEND,
     },
     "npm": {"package.json": b'{"name": "w", "version": "1.1.0"}\n'},
-    "deb": {},
 }
-TOP_DIRECTORIES = {"sdist": "w-1.1/", "npm": "package/", "deb": "./"}
+COMPRESSIONS: dict[str, Callable[[bytes], bytes]] = {
+    "tar": bytes,
+    "tar.gz": partial(gzip.compress, mtime=0),
+    "tar.bz2": bz2.compress,
+    "tar.xz": partial(lzma.compress, preset=0),
+}
+TOP_DIRECTORIES = {"sdist": "w-1.1/", "npm": "package/", "deb": "./", **dict.fromkeys(COMPRESSIONS, "w-1.1/")}
+SIGNATURES = (b"\x1f\x8b\x08", b"x\x9c", b"BZh91AY&SY", b"LZIP\1", b"]", b"MZ", b"MSCF", b"070701", b"#mtree")
+"""The first bytes of other formats that libarchive or Yarn recognizes."""
 CONTROL = entry("./control", "Package: w\nVersion: 1.1\nArchitecture: all\nMaintainer: w\nDescription: w\n")
 
 
@@ -97,7 +113,7 @@ def _respell(random: Random, name: str) -> str:
         f"{directory}/x/../{base}",
         f"{directory}\\{base}",
     )
-    suffixes = ("/", "/.", " ", ".", "é", "\0x")
+    suffixes = ("/", "/.", " ", ".", "é", "\0x", ";1", ":b")
     return random.choice(
         (*spellings, f"./{name}", f"{directory}/{base.upper()}", *(name + end for end in suffixes))
     )
@@ -117,6 +133,8 @@ class ZipDraft:
     counts_prefix: bool = False
     has_zip64_end: bool = False
     count_error: int = 0
+    patch: bytes = b""
+    """Bytes that overwrite a field of a random record."""
 
     def _pick(self) -> Member:
         return self.random.choice(self.members)
@@ -218,6 +236,31 @@ class ZipDraft:
         setattr(self, place, self.random.choice((other, TOOL)))
         self.counts_prefix = self.random.random() < 0.5
 
+    def vary_harmless_fields(self) -> None:
+        member = self._pick()
+        member.system = self.random.randrange(21)
+        member.dos_attributes = self.random.choice((0, 1, 2, 0x20, 0x40, 0x400, 0x8000))
+        member.flags = self.random.choice((0, 0x802, 0x806))
+        member.padding = bytes(self.random.choice((0, 1, 3, 7)))
+
+    def add_comments(self) -> None:
+        self._pick().comment = bytes(self.random.choice((0, 1, 65_535)))
+        self.comment = bytes(self.random.choice((40, 4000, 8192, 16_352, 65_535)))
+
+    def store_other_archive(self) -> None:
+        hidden = self._invent()
+        other = self.random.choice((write_zip([hidden]), tar(entry(hidden.name, hidden.data))))
+        self._insert(Member(_new_name(self.random), other, is_deflated=False))
+
+    def overwrite_field(self) -> None:
+        signatures = (b"PK\5\6", b"PK\3\4", b"PK\1\2", b"PK\7\10")
+        self.patch = self.random.choice((*signatures, b"\0", b"\2", self.random.randbytes(1)))
+
+    def _apply_patch(self, archive: bytes) -> bytes:
+        starts = [match.start() for match in re.finditer(b"PK", archive)]
+        at = min(self.random.choice(starts) + self.random.randrange(4, 42), len(archive) - 4)
+        return archive[:at] + self.patch + archive[at + len(self.patch) :]
+
     def write(self) -> bytes:
         members = [*self.required, *self.members]
         if self.hidden:
@@ -229,7 +272,7 @@ class ZipDraft:
             comment=self.comment,
             count_error=self.count_error,
         )
-        return self.prefix + archive + self.suffix
+        return self.prefix + self._apply_patch(archive) + self.suffix
 
 
 @dataclass
@@ -263,6 +306,8 @@ class TarDraft:
     members: list[TarMember]
     split_before: int | None = None
     padding: bytes = b""
+    combine: Callable[[bytes, Callable[[bytes], bytes]], bytes] | None = None
+    """Turns the tar archive into a file that is two archives, given the usual compression."""
 
     def _pick(self) -> TarMember:
         return self.random.choice([member for member in self.members if member.kind == tarfile.REGTYPE])
@@ -354,8 +399,51 @@ class TarDraft:
         self.split_before = self.random.randrange(1, 3)
         self.padding = self.random.choice((b"", bytes(4)))
 
+    def respell_number(self) -> None:
+        member = self._pick()
+        fields = ((100, 8, member.mode), (108, 8, 0), (124, 12, len(member.data)), (136, 12, 1 << 32))
+        offset, width, value = self.random.choice(fields)
+        digits = b"%o" % value
+        spellings = (digits.rjust(width, b"0"), digits.rjust(width), digits.ljust(width), bytes(width))
+        member.fields[offset] = self.random.choice((*spellings, b"\x80" + value.to_bytes(width - 1)))
+
+    def rename_beside_unusual_record(self) -> None:
+        """Add a file that overwrites another one if a program ignores its pax name."""
+        name = record(b"path", (self.top + _new_name(self.random)).encode())
+        size = self.random.choice((1, 600, 70_000, 500_000, 999_999, (1 << 20) - len(name) - 17))
+        records = (
+            (b"comment", b"x" * size),
+            (APPLE_ATTRIBUTE, b"x" * size),
+            (APPLE_ATTRIBUTE + b"k" * self.random.choice((size, 235)), b""),
+            (APPLE_ATTRIBUTE, self.random.choice((b"\0", b"=", b"\xff", b"\n9 a=b\n"))),
+            (self.random.choice((b"mtime", b"uid", b"SCHILY.nlink")), self.random.choice((b"2", b"9" * 20))),
+            (self.random.choice((b"uname", b"gname")), self.random.choice((b"", b"\xff", b"a path=x"))),
+        )
+        both = self.random.sample([name, record(*self.random.choice(records))], 2)
+        member = TarMember(f"{self.top}w/strict", _payload(self.random), fields={257: b"ustar\x0000"})
+        member.before = with_field(entry("extended", b"".join(both), kind=b"x"), 257, b"ustar\x0000")
+        self.members.append(member)
+
+    def begin_like_other_format(self) -> None:
+        header = entry("x", record(b"mtime", b"1"), kind=b"x")
+        self.required[0].before = with_field(header, 0, self.random.choice(SIGNATURES))
+
+    def _write_hidden_archive(self) -> bytes:
+        return tar(*(member.write() for member in (*self.required, self._invent())))
+
+    def hide_in_gzip_header(self) -> None:
+        hidden = self._write_hidden_archive()
+        has_checksum = self.random.random() < 0.5
+        self.combine = lambda shown, _: gzip_that_is_tar(shown, hidden, has_checksum=has_checksum)
+
+    def hide_in_second_compression(self) -> None:
+        hidden = self._write_hidden_archive()
+        self.combine = lambda shown, compress: compress(tar_that_is_gzip(shown, hidden))
+
     def write(self, compress: Callable[[bytes], bytes]) -> bytes:
         blocks = [member.write() for member in (*self.required, *self.members)]
+        if self.combine:
+            return self.combine(tar(*blocks), compress)
         if self.split_before is None:
             return compress(tar(*blocks))
         first = blocks[: -self.split_before]
@@ -378,7 +466,7 @@ def build(kind: str, mutations: Sequence[str] = (), seed: int = 0) -> Case:
     """Return the honest package of a kind, with these mutations applied."""
     random = Random(seed)
     top = TOP_DIRECTORIES.get(kind)
-    required = REQUIRED_FILES[kind].items()
+    required = REQUIRED_FILES.get(kind, {}).items()
     draft: ZipDraft | TarDraft
     if top is None:
         members = [Member(name, data, 0o100000 | mode) for name, (data, mode) in VICTIMS.items()]
@@ -397,21 +485,18 @@ def build(kind: str, mutations: Sequence[str] = (), seed: int = 0) -> Case:
         name, compress = ("data.tar.xz", lzma.compress) if seed % 2 else ("data.tar.gz", _gzip)
         data = deb(("control.tar.gz", _gzip(tar(CONTROL))), (name, draft.write(compress)))
     else:
-        data = draft.write(_gzip)
+        data = draft.write(COMPRESSIONS.get(kind, _gzip))
     return Case(kind, data, f"build({kind!r}, {list(mutations)}, {seed})")
 
 
-def generate(kind: str, count: int) -> list[Case]:
-    """Return distinct hostile archives.  The mutations take turns, and most are combined with others."""
+def generate(kind: str) -> Iterator[Case]:
+    """Yield distinct hostile archives.  The mutations take turns, and most are combined with others."""
     mutations = list_mutations(kind)
-    cases = dict[bytes, Case]()
-    seed = 0
-    honest = {build(kind, seed=parity).data for parity in (0, 1)}
-    while len(cases) < count:
+    seen = {build(kind, seed=parity).data for parity in (0, 1)}
+    for seed in itertools.count():
         random = Random(f"{kind} {seed}")
         others = random.choices(mutations, k=random.choice((0, 0, 1, 1, 2)))
         case = build(kind, [mutations[seed % len(mutations)], *others], seed)
-        if case.data not in honest:
-            cases.setdefault(case.data, case)
-        seed += 1
-    return list(cases.values())
+        if case.data not in seen:
+            seen.add(case.data)
+            yield case

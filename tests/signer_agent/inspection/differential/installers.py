@@ -3,10 +3,13 @@
 
 Each function installs a list of archives, each in a directory of its own.  It returns for each archive the
 directory with the installed files, or None if the installer reported an error.
+
+General programs such as tar also leave files behind after an error, so ``unpack`` reports both.
 """
 
 import json
 import os
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
@@ -110,6 +113,19 @@ def install_with_npm(archives: Sequence[Path]) -> list[Path | None]:
     return [*install_with_npm(archives[:half]), *install_with_npm(archives[half:])] if half else [None]
 
 
+def install_with_npm_client(program: str, archives: Sequence[Path]) -> list[Path | None]:
+    """Install each archive with Yarn 1 or pnpm, which have their own tar readers."""
+    installed = list[Path | None]()
+    for archive in archives:
+        project = archive.parent
+        (project / "package.json").write_text(json.dumps({"dependencies": {"w": f"file:./{archive.name}"}}))
+        store = "--cache-folder" if program == "yarn" else "--store-dir"
+        options = ["--offline", "--ignore-scripts", store, "store"]
+        succeeded = _run(program, "install", *options, directory=project)
+        installed.append((project / "node_modules/w").resolve() if succeeded else None)
+    return installed
+
+
 def install_with_dpkg(archives: Sequence[Path]) -> list[Path | None]:
     installed = list[Path | None]()
     for archive in archives:
@@ -137,3 +153,26 @@ def extract_with_jar(archives: Sequence[Path], *, streaming: bool) -> list[Path 
             succeeded = _run(*command, "xf", archive, directory=target)
         installed.append(target if succeeded else None)
     return installed
+
+
+_PYTHON = f"{shlex.quote(sys.executable)} -IS -W ignore"
+TAR_PROGRAMS = {
+    "GNU tar": 'tar xpf "$1"',
+    "bsdtar": 'bsdtar xpf "$1"',
+    "bsdtar, streamed": 'cat "$1" | bsdtar xpf -',
+    "BusyBox": 'case $1 in *gz) how=z;; *.bz2) how=j;; *.xz) how=J;; esac; busybox tar x${how}f "$1"',
+    "tarfile": f'{_PYTHON} -m tarfile -e "$1" .',
+}
+ZIP_PROGRAMS = {
+    "unzip": 'unzip -qo "$1"',
+    "bsdtar": 'bsdtar xpf "$1"',
+    "bsdtar, streamed": 'cat "$1" | bsdtar xpf -',
+    "BusyBox": 'busybox unzip -qo "$1"',
+    "zipfile": f'{_PYTHON} -m zipfile -e "$1" .',
+}
+
+
+def unpack(script: str, archive: Path, target: Path) -> bool:
+    """Unpack an archive into a new directory with a general program. Return whether it succeeded."""
+    target.mkdir()
+    return _run("sh", "-c", script, "sh", archive, directory=target)

@@ -16,7 +16,7 @@ from pathlib import Path
 from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder
 from signer_agent.inspection.diff.reading import Package
-from signer_agent.inspection.inventory import Inventory
+from signer_agent.inspection.inventory import ContainedFile, Inventory
 from tests.signer_agent.inspection.samples import comparer
 
 ERRORS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
@@ -157,3 +157,38 @@ def list_discrepancies(
     yield from _list_hidden_contents(kind, change, inventory, before, after)
     yield from _list_hidden_permissions(kind, change, before, after)
     yield from _list_hidden_removals(kind, change, inventory, before, after)
+
+
+def list_unlisted_files(inventory: Inventory, directory: Path, *, is_complete: bool) -> Iterator[str]:
+    """Yield each difference between the review's list and what a general program has unpacked.
+
+    Programs respell non-ASCII names, so such a file only needs the contents of one with a non-ASCII name.
+    """
+    top = inventory.top_directory.removeprefix("./")
+    listed = {str(Path(top, name)): file for name, file in inventory.files.items()}
+    respellable = [file for name, file in listed.items() if not name.isascii()]
+    missing = set(filter(str.isascii, listed))
+
+    for path in directory.rglob("*"):
+        mode = path.lstat().st_mode
+        if stat.S_ISDIR(mode):
+            continue
+
+        name = str(path.relative_to(directory))
+        missing.discard(name)
+        candidates = [listed[name]] if name in listed else respellable
+        if not any(_describes(file, path, mode) for file in candidates):
+            yield f"{name!a} is not listed, or is described differently"
+
+    if is_complete and missing:
+        yield f"{sorted(missing)} were listed, but not unpacked"
+
+
+def _describes(file: ContainedFile, path: Path, mode: int) -> bool:
+    if stat.S_ISLNK(mode):
+        is_link = bool(file.link) or "symbolic link" in file.mode
+        return is_link and file.digest == hashlib.sha256(bytes(path.readlink())).hexdigest()
+
+    listed_rights = int(file.mode[:4], 8) if file.mode[:4].isdigit() else 0
+    has_other_rights = mode & 0o7111 & ~listed_rights
+    return not has_other_rights and file.digest == hashlib.sha256(path.read_bytes()).hexdigest()

@@ -5,9 +5,11 @@
 counts.
 """
 
+import shutil
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import islice
 from pathlib import Path
 
 import pytest
@@ -15,18 +17,31 @@ import pytest
 from signer_agent.inspection.diff import reading
 from signer_agent.inspection.formats import artifact, tar_archive, zip_archive
 from tests.signer_agent.inspection.differential import installers
-from tests.signer_agent.inspection.differential.generator import Case, build, generate
+from tests.signer_agent.inspection.differential.generator import (
+    COMPRESSIONS,
+    FILE_NAMES,
+    TOP_DIRECTORIES,
+    Case,
+    build,
+    generate,
+)
 from tests.signer_agent.inspection.differential.oracle import (
     is_refused,
     list_discrepancies,
+    list_unlisted_files,
     read_installation,
     review,
 )
-from tests.signer_agent.inspection.samples import needs
+from tests.signer_agent.inspection.samples import needs, read
 
 pytestmark = pytest.mark.slow
 
 STREAM_JAR = partial(installers.extract_with_jar, streaming=True)
+YARN = partial(installers.install_with_npm_client, "yarn")
+PNPM = partial(installers.install_with_npm_client, "pnpm")
+NEEDS_UNPACKERS = pytest.mark.skipif(
+    not all(map(shutil.which, ("bsdtar", "busybox", "unzip"))), reason="for lack of bsdtar, busybox, or unzip"
+)
 
 
 def run_campaign(
@@ -70,6 +85,8 @@ def run_campaign(
         pytest.param("wheel", installers.download_with_uv, 8, id="uv, streamed wheel", marks=needs("uv")),
         pytest.param("sdist", installers.install_with_uv, 4, id="uv, sdist", marks=needs("uv")),
         pytest.param("npm", installers.install_with_npm, 16, id="npm", marks=needs("npm")),
+        pytest.param("npm", YARN, 4, id="Yarn 1", marks=needs("yarn")),
+        pytest.param("npm", PNPM, 4, id="pnpm", marks=needs("pnpm")),
         pytest.param("deb", installers.install_with_dpkg, 16, id="dpkg", marks=needs("dpkg")),
         pytest.param(
             "jar", partial(installers.extract_with_jar, streaming=False), 4, id="jar", marks=needs("jar")
@@ -82,11 +99,60 @@ def test_every_file_that_a_real_installer_installs_is_shown_or_the_archive_is_re
 ) -> None:
     # uv itself rejects many of the archives, so more are needed until it has installed 50.
     deep_count = 160 if install in (installers.install_with_uv, installers.download_with_uv) else 120
-    counts, holes = run_campaign(tmp_path, install, generate(kind, count(bounded_count, deep=deep_count)))
+    cases = list(islice(generate(kind), count(bounded_count, deep=deep_count)))
+    counts, holes = run_campaign(tmp_path, install, cases)
     print(dict(counts), *holes, sep="\n")  # noqa: T201 - the campaign reports its counts
     assert holes == []
     assert counts["installed"] >= count(2, deep=50)
     assert counts["shown"] >= count(1, deep=10), "a reader that refuses everything would pass otherwise"
+
+
+def is_accepted(case: Case) -> bool:
+    inventory = read(case.data, FILE_NAMES[case.kind])
+    return not (inventory.incomplete or inventory.outside or inventory.duplicates or inventory.misleading)
+
+
+def run_unpackers(directory: Path, cases: Iterable[Case]) -> tuple[Counter[str], list[str]]:
+    """Return how many archives each general program unpacked without an error, and each hole."""
+    successes = Counter[str]()
+    holes = []
+    for index, case in enumerate(cases):
+        archive = case.write(directory / str(index))
+        inventory = read(case.data, archive.name)
+        programs = installers.TAR_PROGRAMS if case.kind in TOP_DIRECTORIES else installers.ZIP_PROGRAMS
+        for program, script in programs.items():
+            target = archive.with_name(program)
+            succeeded = installers.unpack(script, archive, target)
+            successes[program] += succeeded
+            for hole in list_unlisted_files(inventory, target, is_complete=succeeded):
+                holes.append(f"{program}, {case.description}: {hole}")
+    return successes, holes
+
+
+@NEEDS_UNPACKERS
+@pytest.mark.parametrize(
+    ("kind", "deep_count"),
+    [*((kind, 100) for kind in COMPRESSIONS), ("npm", 100), ("sdist", 100), ("jar", 500)],
+)
+def test_general_programs_unpack_only_the_listed_files_of_an_accepted_archive(
+    kind: str, deep_count: int, tmp_path: Path, count: Callable[..., int]
+) -> None:
+    wanted = count(10, deep=deep_count)
+    successes, holes = run_unpackers(tmp_path, islice(filter(is_accepted, generate(kind)), wanted))
+    print(dict(successes), *holes, sep="\n")  # noqa: T201 - the campaign reports its counts
+    assert holes == []
+    assert min(successes.values()) >= wanted // 2, "a program that always fails would pass otherwise"
+
+
+@NEEDS_UNPACKERS
+def test_random_archives_find_holes_without_the_check_of_the_first_header(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in artifact, tar_archive:
+        monkeypatch.setattr(module, "check_tar_start", lambda _: None)
+    _, holes = run_unpackers(tmp_path, islice(filter(is_accepted, generate("tar.gz")), 20))
+    assert any(hole.startswith("GNU tar") and "hide_in_gzip_header" in hole for hole in holes)
+    assert any(hole.startswith("bsdtar") and "hide_in_second_compression" in hole for hole in holes)
 
 
 def test_the_oracle_notices_a_name_that_hides_a_move(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
