@@ -12,6 +12,7 @@ from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import OK
 from tests.release_key.harness import listing
 from tests.rules.delivery_helpers import SIGNED_FILE, SITE, report_signed, signed_list, with_targets
+from tests.rules.submission_helpers import attempt
 
 EVIL = subject("evil.exe", b"evil")
 
@@ -28,8 +29,13 @@ def count_entries(org: InMemoryOrg, file: Subject) -> int:
 def test_the_lists_of_one_release_have_a_quota(org: InMemoryOrg, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("quorumseal.rules.admission.MAX_SIGNED_BYTES", 600)
     request = org.release()
-    lists = [signed_list(request, subject(f"{number}.exe", b"%d" % number)) for number in range(3)]
-    assert [report_signed(org, request, signed) for signed in lists] == [OK, OK, "statement.too_large"]
+    *allowed, last = (signed_list(request, subject(f"{number}.exe", b"%d" % number)) for number in range(3))
+    assert [report_signed(org, request, signed) for signed in allowed] == [OK, OK]
+
+    fields = {"request": request.digest, "target": SITE.name, "outcome": DeliveryOutcome.DELIVERED}
+    publisher = SITE.publisher or ""
+    assert attempt(org, org.declare, Receipt, publisher, signed=last, **fields) == "statement.too_large"
+    assert attempt(org, org.declare, Receipt, publisher, **fields) == OK
 
 
 def test_a_list_is_logged_once_for_each_target_and_never_counts_as_approved(org: InMemoryOrg) -> None:
