@@ -53,8 +53,8 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
         screen.say(Severity.UNKNOWN, f"{INCOMPLETE_FILES}:", indent=GAP)
         for file in incomplete:
             screen.say(file.severity, file.quoted_name, indent=GAP * 2)
-    if change.image_gaps:
-        screen.say(Severity.UNKNOWN, change.image_gaps, indent=GAP)
+    if change.bulk_gaps:
+        screen.say(Severity.UNKNOWN, change.bulk_gaps, indent=GAP)
 
     # The list of an image's files could be so long that nobody would reach the first change.
     sections = change.sections
