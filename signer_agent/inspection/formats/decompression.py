@@ -34,6 +34,7 @@ _MAX_XZ_MEMORY: Final = 96 << 20  # The highest common setting, xz -9, needs 65 
 _MAX_ZSTD_WINDOW_BITS: Final = 26  # This allows 64 MiB. The highest common setting, zstd -19, needs 8 MiB.
 _CHUNK: Final = 256 << 10
 _MAGIC_BYTES: Final = 6
+_GZIP_EXTRA_FIELD: Final = 0x04
 _COMPRESSIONS: Final = {b"\x1f\x8b": ".gz", b"BZh": ".bz2", b"\xfd7zXZ": ".xz", b"\x28\xb5\x2f\xfd": ".zst"}
 _ZSTD_SKIPPABLE: Final = b"\x50\x2a\x4d\x18"
 """The magic number of a skippable zstd frame."""
@@ -201,6 +202,9 @@ def unpack(
     if not compression:
         yield from budget.spend_chunks(chain([data], packed))
         return
+    if single_stream and compression == ".gz" and int.from_bytes(data[3:4]) & _GZIP_EXTRA_FIELD:
+        # Python's streaming tar reader decompresses this field instead of skipping it.
+        raise AmbiguousArchiveError("the gzip header has an extra field", remedy="an archive made by tar")
 
     while True:
         decompressor = _decompressor(compression)

@@ -287,7 +287,8 @@ def _find_directory(descriptor: int, size: int) -> _Directory:
     if locator.startswith(b"PK\6\7"):
         # Python follows a locator whenever there is one, and other readers only if a value has overflowed.
         if len(ends) > 1:  # BusyBox lacks zip64, and falls back on an earlier record.
-            raise AmbiguousArchiveError("the zip64 archive has a second end record", remedy=_PLAIN_ZIP)
+            reason = "the zip64 archive has a second end record"
+            raise AmbiguousArchiveError(reason, remedy="a zip without zip64 records, or without a nested zip")
         end -= _LOCATOR_64.size + _END_64.size
         _check_agreement(end >= 0 and _LOCATOR_64.unpack(locator)[1:] == (0, end, 1))
         values = _read_zip64_end(descriptor, end, values)

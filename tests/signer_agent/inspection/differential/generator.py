@@ -244,7 +244,7 @@ class ZipDraft:
         member.padding = bytes(self.random.choice((0, 1, 3, 7)))
 
     def add_comments(self) -> None:
-        self._pick().comment = bytes(self.random.choice((0, 1, 65_535)))
+        self._pick().comment = bytes(self.random.choice((0, 1, 60_000)))
         self.comment = bytes(self.random.choice((40, 4000, 8192, 16_352, 65_535)))
 
     def store_other_archive(self) -> None:

@@ -156,11 +156,13 @@ def extract_with_jar(archives: Sequence[Path], *, streaming: bool) -> list[Path 
 
 
 _PYTHON = f"{shlex.quote(sys.executable)} -IS -W ignore"
+_STREAM_TAR = "import sys, tarfile; tarfile.open(sys.argv[1], 'r|*').extractall()"
 TAR_PROGRAMS = {
     "GNU tar": 'tar xpf "$1"',
     "bsdtar": 'bsdtar xpf "$1"',
     "bsdtar, streamed": 'cat "$1" | bsdtar xpf -',
     "BusyBox": 'case $1 in *gz) how=z;; *.bz2) how=j;; *.xz) how=J;; esac; busybox tar x${how}f "$1"',
+    "tarfile, streamed": f'{_PYTHON} -c {shlex.quote(_STREAM_TAR)} "$1"',
     "tarfile": f'{_PYTHON} -m tarfile -e "$1" .',
 }
 ZIP_PROGRAMS = {
@@ -168,6 +170,7 @@ ZIP_PROGRAMS = {
     "bsdtar": 'bsdtar xpf "$1"',
     "bsdtar, streamed": 'cat "$1" | bsdtar xpf -',
     "BusyBox": 'busybox unzip -qo "$1"',
+    "jar": 'jar -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData xf "$1"',
     "zipfile": f'{_PYTHON} -m zipfile -e "$1" .',
 }
 

@@ -40,7 +40,8 @@ STREAM_JAR = partial(installers.extract_with_jar, streaming=True)
 YARN = partial(installers.install_with_npm_client, "yarn")
 PNPM = partial(installers.install_with_npm_client, "pnpm")
 NEEDS_UNPACKERS = pytest.mark.skipif(
-    not all(map(shutil.which, ("bsdtar", "busybox", "unzip"))), reason="for lack of bsdtar, busybox, or unzip"
+    not all(map(shutil.which, ("bsdtar", "busybox", "jar", "unzip"))),
+    reason="for lack of bsdtar, busybox, jar, or unzip",
 )
 
 
@@ -132,7 +133,7 @@ def run_unpackers(directory: Path, cases: Iterable[Case]) -> tuple[Counter[str],
 @NEEDS_UNPACKERS
 @pytest.mark.parametrize(
     ("kind", "deep_count"),
-    [*((kind, 100) for kind in COMPRESSIONS), ("npm", 100), ("sdist", 100), ("jar", 500)],
+    [*((kind, 125) for kind in COMPRESSIONS), ("npm", 100), ("sdist", 100), ("jar", 500)],
 )
 def test_general_programs_unpack_only_the_listed_files_of_an_accepted_archive(
     kind: str, deep_count: int, tmp_path: Path, count: Callable[..., int]
@@ -151,7 +152,6 @@ def test_random_archives_find_holes_without_the_check_of_the_first_header(
     for module in artifact, tar_archive:
         monkeypatch.setattr(module, "check_tar_start", lambda _: None)
     _, holes = run_unpackers(tmp_path, islice(filter(is_accepted, generate("tar.gz")), 20))
-    assert any(hole.startswith("GNU tar") and "hide_in_gzip_header" in hole for hole in holes)
     assert any(hole.startswith("bsdtar") and "hide_in_second_compression" in hole for hole in holes)
 
 
