@@ -8,6 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Signer
 from quorumseal.policy.satisfiability import (
+    always_needed,
     can_reach_quorum,
     indispensable_approvers,
     requesters_needed_to_approve,
@@ -32,6 +33,20 @@ def test_an_approver_is_indispensable_exactly_if_no_quorum_is_possible_without_t
                 if not can_reach_quorum(rule, [other for other in signers if other != signer])
             ]
             assert indispensable_approvers(rule, signers) == needed, team
+
+
+@pytest.mark.parametrize(
+    ("people", "requester_counts", "expected"),
+    [(4, False, []), (3, False, ["p0", "p1", "p2"]), (3, True, []), (2, True, ["p0", "p1"])],
+)
+def test_everyone_is_needed_if_the_requester_cannot_approve_and_nobody_is_spare(
+    people: int, requester_counts: bool, expected: list[str]
+) -> None:
+    roles = frozenset({"a"})
+    changes = {"quorum": (need("a", 2),), "requesters": roles, "requester_counts": requester_counts}
+    rule = replace(first_proposal().policy.rules[0], **changes)
+    signers = [Signer(name=f"p{number}", machine=False, roles=roles, keys=()) for number in range(people)]
+    assert always_needed(rule, signers) == expected
 
 
 def test_an_indispensable_approver_is_an_obstacle_only_as_a_requester() -> None:

@@ -12,9 +12,13 @@ COMMIT = "c" * 40
 
 
 def add_rebuilder(team: ProcessOrg) -> None:
-    team.add_publisher("", name="rebuilder")
+    invitation = team.invite("add rebuilder rebuilders --machine")
+    reply = team.join("rebuilder", invitation).reply
+    team.run("alice", f"team add rebuilder rebuilders --machine --key {reply} --yes")
+    team.sign_proposal("bob")
+
     policy = team.run("alice", "policy show --toml").out
-    policy = policy.replace("release = 1, security = 1 }", "release = 1, security = 1, publishers = 1 }", 1)
+    policy = policy.replace("release = 1, security = 1 }", "release = 1, security = 1, rebuilders = 1 }", 1)
     (team.computer("alice") / "policy.toml").write_text(policy)
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")

@@ -3,6 +3,7 @@
 
 import time
 from collections.abc import Mapping
+from io import StringIO
 from pathlib import Path
 
 import pytest
@@ -10,9 +11,11 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.record import finding_types
 from quorumseal.record.finding_types import Finding
+from quorumseal.terminal.layout import detect_output_style
 from signer_agent.inspection.contents import changed_files
 from signer_agent.inspection.diff import large_and_renamed
 from signer_agent.inspection.diff.reading import Package
+from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff.worker import read_release
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import Baseline, InspectionInput
@@ -103,6 +106,17 @@ def test_the_diff_shows_source_before_javadoc(tmp_path: Path) -> None:
     inputs = release(tmp_path, {"w-javadoc.jar": {"a.js": "a\n"}, "w-sources.jar": {"a.xml": "b\n"}})
     diff = read_release(inputs, until=time.monotonic() + 600)
     assert [file.name for file in diff.files] == ["w-sources.jar: a.xml", "w-javadoc.jar: a.js"]
+
+
+def test_the_diff_shows_changed_text_before_classes_and_names_each_class_once(tmp_path: Path) -> None:
+    classes = {f"a/C{number}.class": BINARY for number in range(40)}
+    inputs = release(tmp_path, {"w.jar": {**classes, "z.properties": "b\n"}})
+    diff = read_release(inputs, until=time.monotonic() + 600)
+    shown = draw_terminal_diff(diff, detect_output_style(StringIO(), {}))
+
+    assert "The changes to 40 files are not shown completely" in shown
+    assert shown.count("a/C39.class") == 1
+    assert shown.index("planted") < shown.index("a/C39.class")
 
 
 @pytest.mark.parametrize(
