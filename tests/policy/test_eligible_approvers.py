@@ -43,8 +43,12 @@ def test_everyone_is_needed_if_the_requester_cannot_approve_and_nobody_is_spare(
     people: int, requester_counts: bool, expected: list[str]
 ) -> None:
     roles = frozenset({"a"})
-    changes = {"quorum": (need("a", 2),), "requesters": roles, "requester_counts": requester_counts}
-    rule = replace(first_proposal().policy.rules[0], **changes)
+    rule = replace(
+        first_proposal().policy.rules[0],
+        quorum=(need("a", 2),),
+        requesters=roles,
+        requester_counts=requester_counts,
+    )
     signers = [Signer(name=f"p{number}", machine=False, roles=roles, keys=()) for number in range(people)]
     assert always_needed(rule, signers) == expected
 

@@ -10,9 +10,8 @@ from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.replay.log_state import append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.replay.log_store import MemoryStore
-from quorumseal.replay.statement_checks import find_decided_request
+from quorumseal.replay.statement_checks import MAX_PAYLOAD_BYTES, find_decided_request
 from quorumseal.rules.proposals import Enrollment, check_valid_successor, open_enrollment
-from quorumseal.rules.state_machine import MAX_PAYLOAD_BYTES
 from quorumseal.statements.notes import Extension, Report
 from tests.harness.documents import DAY, MINUTE, START, rejection, revoked_keys, sign, signer
 from tests.harness.in_memory_org import ROLES, ROOT, InMemoryOrg, witnessed_log
