@@ -44,11 +44,25 @@ mv jsign.jar "$PREFIX"
 printf '#!/bin/sh\\nexec java -jar "%s/jsign.jar" "$@"\\n' "$PREFIX" >"$PREFIX/bin/jsign"
 chmod +x "$PREFIX/bin/jsign"
 """
+# Docker 28 is not a Go module, but it lists its dependencies in files that have the formats of one.
+_DOCKERD: Final = """
+go mod download github.com/docker/docker@v$VERSION+incompatible
+cp -R --no-preserve=mode "$(go env GOMODCACHE)/github.com/docker/docker@v$VERSION+incompatible" source
+cd source
+rm -rf vendor
+mv vendor.mod go.mod
+mv vendor.sum go.sum
+CGO_ENABLED=0 nice go build -gcflags='all=-N -l -dwarf=false' -o "$PREFIX/bin/dockerd" \\
+    -ldflags="-s -X github.com/docker/docker/dockerversion.Version=$VERSION" ./cmd/dockerd
+"""
 _RECIPES: Final = {
     "buildctl": _go("github.com/moby/buildkit", "v0.35.1", "./cmd/buildctl"),
     "buildkitd": _go("github.com/moby/buildkit", "v0.35.1", "./cmd/buildkitd"),
     "cosign": _conda("cosign", "3.0.4"),
     "crane": _conda("crane", "0.21.6"),
+    "docker": _conda("docker-cli", "29.5.2"),
+    "docker-buildx": _conda("docker-buildx", "0.34.1"),
+    "dockerd": _Recipe("28.5.2", _DOCKERD),
     "fulcio": _go("github.com/sigstore/fulcio", "v1.8.8", "."),
     "jsign": _Recipe("7.1", _JSIGN),
     "ko": _conda("ko", "0.18.1"),

@@ -207,6 +207,9 @@ def small_registry() -> Iterator[FakeRegistry]:
     """Serve a fake registry on the loopback interface."""
 
     class Handler(QuietHandler):
+        # Docker tries TLS first, and falls back on HTTP only if the error has a status line.
+        default_request_version = "HTTP/1.0"
+
         def do_GET(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             reply = registry.answer(self.command, self.path, dict(self.headers), body)
