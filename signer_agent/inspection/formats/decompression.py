@@ -35,6 +35,8 @@ _MAX_ZSTD_WINDOW_BITS: Final = 26  # This allows 64 MiB. The highest common sett
 _CHUNK: Final = 256 << 10
 _MAGIC_BYTES: Final = 6
 _GZIP_EXTRA_FIELD: Final = 0x04
+_HELM_EXTRA_FIELD: Final = b"\x29\0+aHR0cHM6Ly95b3V0dS5iZS96OVV6MWljandyTQo="
+"""Helm writes this length and field into every chart. It is not valid as compressed data."""
 _COMPRESSIONS: Final = {b"\x1f\x8b": ".gz", b"BZh": ".bz2", b"\xfd7zXZ": ".xz", b"\x28\xb5\x2f\xfd": ".zst"}
 _ZSTD_SKIPPABLE: Final = b"\x50\x2a\x4d\x18"
 """The magic number of a skippable zstd frame."""
@@ -202,7 +204,8 @@ def unpack(
     if not compression:
         yield from budget.spend_chunks(chain([data], packed))
         return
-    if single_stream and compression == ".gz" and int.from_bytes(data[3:4]) & _GZIP_EXTRA_FIELD:
+    has_extra_field = compression == ".gz" and int.from_bytes(data[3:4]) & _GZIP_EXTRA_FIELD
+    if single_stream and has_extra_field and not data.startswith(_HELM_EXTRA_FIELD, 10):
         # Python's streaming tar reader decompresses this field instead of skipping it.
         raise AmbiguousArchiveError("the gzip header has an extra field", remedy="an archive made by tar")
 
