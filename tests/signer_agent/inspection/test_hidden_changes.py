@@ -199,7 +199,6 @@ def _symbolic_link(name: str, target: str) -> bytes:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("marker", ["package.json", "PKG-INFO"])
 @pytest.mark.parametrize(
     ("before", "after", "is_reported"),
     [
@@ -209,12 +208,22 @@ def _symbolic_link(name: str, target: str) -> bytes:
         pytest.param(_symbolic_link("p/d/b", "a"), _symbolic_link("p/d/b", "a"), False, id="unchanged"),
     ],
 )
-def test_a_link_in_a_package_is_a_warning_unless_it_is_an_unchanged_symbolic_link(
-    tmp_path: Path, marker: str, before: bytes, after: bytes, is_reported: bool
+def test_a_link_in_an_sdist_is_a_warning_unless_it_is_an_unchanged_symbolic_link(
+    tmp_path: Path, before: bytes, after: bytes, is_reported: bool
 ) -> None:
-    old, new = (tgz(entry(f"p/{marker}", '{"name": "w"}'), entry("p/d/a"), link) for link in (before, after))
+    old, new = (tgz(entry("p/PKG-INFO", "Name: w"), entry("p/d/a"), link) for link in (before, after))
     warnings = {finding.code: finding.details for finding in change_of(tmp_path, old, new).warnings}
     assert warnings == ({"package-link": ("d/b",)} if is_reported else {})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("path", "code"), [("p/b", "package-link"), ("p/d/b", "unreadable")])
+def test_a_link_in_an_npm_package_is_a_warning_and_is_refused_in_a_subdirectory(
+    tmp_path: Path, path: str, code: str
+) -> None:
+    files = entry("p/package.json", '{"name": "w"}'), entry("p/d/a")
+    old, new = tgz(*files, entry(path)), tgz(*files, hard_link(path, "p/d/a"))
+    assert [finding.code for finding in change_of(tmp_path, old, new).warnings] == [code]
 
 
 def test_a_link_that_escapes_through_another_link_is_reported() -> None:

@@ -99,7 +99,7 @@ def test_every_file_that_a_real_installer_installs_is_shown_or_the_archive_is_re
     kind: str, install: installers.Install, bounded_count: int, tmp_path: Path, count: Callable[..., int]
 ) -> None:
     # uv itself rejects many of the archives, so more are needed until it has installed 50.
-    deep_count = 160 if install in (installers.install_with_uv, installers.download_with_uv) else 120
+    deep_count = 200 if install in (installers.install_with_uv, installers.download_with_uv) else 120
     cases = list(islice(generate(kind), count(bounded_count, deep=deep_count)))
     counts, holes = run_campaign(tmp_path, install, cases)
     print(dict(counts), *holes, sep="\n")  # noqa: T201 - the campaign reports its counts
