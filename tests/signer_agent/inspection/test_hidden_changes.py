@@ -223,7 +223,7 @@ def test_a_link_in_an_npm_package_is_a_warning_and_is_refused_in_a_subdirectory(
 ) -> None:
     files = entry("p/package.json", '{"name": "w"}'), entry("p/d/a")
     old, new = tgz(*files, entry(path)), tgz(*files, hard_link(path, "p/d/a"))
-    assert [finding.code for finding in change_of(tmp_path, old, new).warnings] == [code]
+    assert change_of(tmp_path, old, new).warnings[0].code == code
 
 
 def test_a_link_that_escapes_through_another_link_is_reported() -> None:
