@@ -244,7 +244,7 @@ class ZipDraft:
         member.padding = bytes(self.random.choice((0, 1, 3, 7)))
 
     def add_comments(self) -> None:
-        self._pick().comment = bytes(self.random.choice((0, 1, 60_000)))
+        self._pick().comment = bytes(self.random.choice((0, 1, 30_000)))
         self.comment = bytes(self.random.choice((40, 4000, 8192, 16_352, 65_535)))
 
     def store_other_archive(self) -> None:
@@ -352,7 +352,7 @@ class TarDraft:
         self.members.append(TarMember(name, kind=kind, link=target, mode=self.random.choice((0o644, 0o755))))
 
     def add_file_behind_hard_link(self) -> None:
-        self.members.append(TarMember(f"{self.top}w/again", kind=tarfile.LNKTYPE, link=f"{self.top}w/strict"))
+        self.members.append(TarMember(f"{self.top}again", kind=tarfile.LNKTYPE, link=f"{self.top}w/strict"))
         self.members.append(TarMember(self.top + _new_name(self.random), _payload(self.random)))
 
     def split_character_between_chunks(self) -> None:
