@@ -5,6 +5,7 @@
 counts.
 """
 
+import re
 import shutil
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -39,6 +40,7 @@ pytestmark = pytest.mark.slow
 STREAM_JAR = partial(installers.extract_with_jar, streaming=True)
 YARN = partial(installers.install_with_npm_client, "yarn")
 PNPM = partial(installers.install_with_npm_client, "pnpm")
+ZIP64_MEMBER = re.compile(rb"PK\x03\x04.{14}\xff{8}", re.DOTALL)
 NEEDS_UNPACKERS = pytest.mark.skipif(
     not all(map(shutil.which, ("bsdtar", "busybox", "jar", "unzip"))),
     reason="for lack of bsdtar, busybox, jar, or unzip",
@@ -125,6 +127,8 @@ def run_unpackers(directory: Path, cases: Iterable[Case]) -> tuple[Counter[str],
             target = archive.with_name(program)
             succeeded = installers.unpack(script, archive, target)
             successes[program] += succeeded
+            if program == "BusyBox" and not succeeded and ZIP64_MEMBER.search(case.data):
+                continue  # BusyBox does not support zip64, and fails after it has read past the member's end.
             for hole in list_unlisted_files(inventory, target, is_complete=succeeded):
                 holes.append(f"{program}, {case.description}: {hole}")
     return successes, holes
