@@ -33,7 +33,8 @@ class Releases:
         (self.directory / "noting").write_text(_NOTING)
         (self.directory / "noting").chmod(0o700)
         (self.directory / "trust.json").write_bytes(write_file(InMemoryOrg().trust))
-        made = workshop.run("quorumseal release-key create --product widget --trust trust.json --json").json
+        create = "quorumseal release-key create --product widget --trust trust.json --json"
+        made = workshop.run(f"{create} --directory quorumseal-release-key").json
         listed = read_policy_config(_PLAN + made["release_key"]["policy"]).release_keys
         self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listed, rules=RULES)
         signed_policy = load_policy(self.org.store, self.org.state.policy.digest).signed
