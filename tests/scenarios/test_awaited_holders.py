@@ -9,7 +9,7 @@ from urllib.request import urlopen
 import pytest
 
 from tests.harness.ports import free_address
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, OPERATOR_DOCTOR, ProcessOrg
 from tests.harness.threshold_org import ThresholdOrg
 from tests.harness.waiting import eventually
 
@@ -48,8 +48,8 @@ def test_every_screen_names_the_awaited_holder_until_it_signs(team: ProcessOrg) 
     assert command in fetched
     awaited = team.run("alice", "fetch widget@1.0 --json").json["awaited_holders"]
     assert awaited == [{"name": "sec-1", "reason": "key-not-accepted"}]
-    for machine in "alice", OPERATOR:
-        assert f"{cause} {command}" in team.run(machine, "doctor").text
+    for machine, doctor in ("alice", "doctor"), (OPERATOR, OPERATOR_DOCTOR):
+        assert f"{cause} {command}" in team.run(machine, doctor).text
     assert team.run("sec-1", "list").text.endswith(command)
     assert "sec-1 to contribute to the signature" in " ".join(
         re.sub("<[^>]*>", " ", read(pages, "/releases")).split()
