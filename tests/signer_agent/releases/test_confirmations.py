@@ -26,6 +26,8 @@ from tests.release_key.harness import listing
 pytestmark = pytest.mark.slow
 
 VETO = "reject widget@1.0 --reason Malware. --yes"
+CANCEL = "cancel widget@1.0 --yes"
+RISK = "a compromised coordinator could ignore it"
 APPROVE = f"approve widget@1.0 {ARTIFACT} --yes"
 WAIT = "wait --confirmed --timeout 0"
 SERVER = witnessed_log("ci")
@@ -64,6 +66,45 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
     assert "onfirm" not in people.run("bob", "list").text
     assert people.run("carol", f"{WAIT} --json").json == {"confirmed": True, "unconfirmed": []}
     assert "Not confirmed yet" in people.run("carol", repeat).text
+
+
+@pytest.mark.parametrize(
+    ("who", "command", "subject"), [("bob", VETO, "rejection"), ("rita", CANCEL, "cancellation")]
+)
+def test_a_routine_objection_gets_one_neutral_line(
+    people: CliOrg, who: str, command: str, subject: str
+) -> None:
+    people.org.submit_request()
+    screen = people.run(who, command).text
+    assert re.search(f"· Not confirmed yet: [a-z, ]+ have not received your {subject}\\.", screen)
+    assert RISK not in screen
+    assert "wait --confirmed" not in screen
+
+
+@pytest.mark.parametrize("history", ["an approval", "an emergency", "a veto"])
+def test_any_other_objection_explains_the_risk(people: CliOrg, history: str) -> None:
+    if history == "a veto":
+        people.org.veto()
+    request = people.org.submit_request()
+    if history == "an approval":
+        people.org.cancel(people.org.approve(request, "bob"), "rita")
+        people.org.submit_request()
+    elif history == "an emergency":
+        people.org.escalate(request, "alice")
+
+    assert RISK in people.run("bob", VETO).text
+
+
+def test_a_repeated_rejection_is_one_rejection_on_every_screen(people: CliOrg) -> None:
+    people.org.submit_request()
+    for _ in range(2):
+        screen = people.run("bob", VETO).text
+        assert "✓ You rejected widget 1.0. · Not confirmed yet:" in screen
+        assert screen.count("eto") == screen.count("cannot veto") + 1, "only one line states the veto"
+
+    for command in "list", "show widget@1.0", f"review widget@1.0 {ARTIFACT}":
+        assert "veto" not in people.run("alice", command).text
+    assert "bob rejected this request │ Malware." in people.run("alice", "review widget@1.0").text
 
 
 @pytest.mark.policy(log=witnessed_log(threshold=3))
