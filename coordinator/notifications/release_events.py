@@ -5,7 +5,7 @@ All of these notifications come from a single status of the release, so a releas
 approved and revoked.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -41,7 +41,13 @@ from quorumseal.rules.work import find_abandoned_work, has_unfinished_stop
 from quorumseal.statements.notes import GoAhead, Unreadable
 from quorumseal.statements.policy_settings import status_url_of, threshold_keys_of
 from quorumseal.terminal.delivery_text import delivery_line
-from quorumseal.terminal.duty_text import command_text, offer_revocation, situation_text, still_published_text
+from quorumseal.terminal.duty_text import (
+    command_text,
+    duty_commands,
+    offer_revocation,
+    situation_text,
+    still_published_text,
+)
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, lapse_text, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
@@ -190,11 +196,17 @@ class ReleaseEvents:
         record = self._record
         until = record.verdict.until
         subject = f"Do not use {self._name}: {lapse_text(record)}"
+        advice = []
+        if warning := still_published_text(record):
+            revocation = offer_revocation(record, Viewer())
+            choices = filter(None, [*duty_commands(record, Viewer()), revocation])
+            advice = [warning, *_list_commands(choices)]
+
         if until is not None and until <= record.as_of:
-            return self._status_notice("lapsed", subject, at=until)
+            return self._status_notice("lapsed", subject, *advice, at=until)
 
         # Verifiers notice an expiry by themselves, but learn of a new policy only from the status file.
-        return self._status_notice("lapsed", subject, self._status_advice(), at=record.as_of)
+        return self._status_notice("lapsed", subject, self._status_advice(), *advice, at=record.as_of)
 
     def _status_advice(self) -> str:
         if status_url := status_url_of(self._state.policy):
@@ -223,8 +235,7 @@ class ReleaseEvents:
         if warning := still_published_text(self._record):
             advice.append(warning)
         if revocation := offer_revocation(self._record, Viewer()):
-            label, command = revocation
-            advice += [label, COMMAND_INDENT + command, "To see the details:"]
+            advice += _list_commands([revocation])
 
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
@@ -441,3 +452,11 @@ class ReleaseEvents:
 
     def _steps(self, action: PendingAction) -> list[NextStep]:
         return [step for step in self._record.next_steps if step.action is action]
+
+
+def _list_commands(suggestions: Iterable[tuple[str, str]]) -> Iterator[str]:
+    """Yield the lines that offer some commands, and then the label of the notification's own command."""
+    for label, command in suggestions:
+        yield label
+        yield COMMAND_INDENT + command
+    yield "To see the details:"

@@ -15,7 +15,8 @@ _CLEAR_FROM_STATUS: Final = (PendingAction.REPORT, PendingAction.PUBLISH, Pendin
 def explain_duty(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> str:
     """Say in complete sentences why a step is needed."""
     explanation = _with_refusal(situation_text(step, record, viewer), step)
-    if warning := still_published_text(record):
+    warning = still_published_text(record)
+    if warning and step.action is not PendingAction.REPORT:
         return f"{explanation} {warning}"
     return explanation
 

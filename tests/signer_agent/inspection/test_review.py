@@ -63,6 +63,18 @@ def test_a_symlink_in_place_of_the_previous_release_does_not_suppress_warnings(p
     assert warnings_of(people) == {"install-script", "baseline-missing"}
 
 
+def test_the_screen_but_not_the_finding_says_where_to_put_the_previous_release(people: CliOrg) -> None:
+    previous = package("1.0")
+    people.org.release(artifacts=(subject("widget-1.0.tgz", previous),))
+    ask_for_next(people)
+    hint = "Put copies of the previous release's files in the current directory"
+    assert hint in people.run("alice", "review widget@1.1").text
+    assert "directory" not in str(people.run("alice", "review widget@1.1 --json").json["findings"])
+
+    people.build(previous, "widget-1.0.tgz")
+    assert hint not in people.run("alice", "review widget@1.1").text
+
+
 def test_a_break_glass_release_is_not_used_as_a_baseline(people: CliOrg) -> None:
     people.build(OLD, "widget-1.0.tgz")
     people.org.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
