@@ -116,6 +116,22 @@ def test_removing_a_controlling_file_is_a_warning() -> None:
     assert warnings_of(sdist(**{"hatch.toml": ""}), sdist()) == [(CHANGED, "hatch.toml (removed)")]
 
 
+@pytest.mark.parametrize(("mode", "is_exempt"), [(0o664, True), (0o666, False), (0o755, False)])
+def test_only_the_mode_that_a_umask_decides_is_exempt(mode: int, is_exempt: bool) -> None:
+    modes = 0o644, mode
+    old, new = (read(tgz(entry("w/PKG-INFO"), entry("w/setup.cfg", mode=one)), "w.tar.gz") for one in modes)
+    assert (warnings_of(old, new) == []) is is_exempt
+    assert (warnings_of(new, old) == []) is is_exempt
+
+    old, new = (read(debian(control=entry("./prerm", "true", mode=one)), "w.deb") for one in modes)
+    assert warnings_of(old, new) == [(CHANGED, f"DEBIAN/prerm (mode {mode:04o}, previously 0644)")]
+
+
+def test_the_settings_of_mypy_control_a_build_because_they_can_name_plugins() -> None:
+    old, new = (sdist(**{"mypy.ini": text, "tox.ini": text}) for text in ("", "plugins = spy.py\n"))
+    assert warnings_of(old, new) == [(CHANGED, "mypy.ini")]
+
+
 def test_making_a_maintainer_script_executable_is_a_warning() -> None:
     old, new = (read(debian(control=entry("./prerm", "spy", mode=mode)), "w.deb") for mode in (0o644, 0o755))
     assert warnings_of(old, new) == [(CHANGED, "DEBIAN/prerm (mode 0755, previously 0644)")]
