@@ -10,6 +10,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.messages.formatting import format_log_verification_code
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rpc.transfer_files import write_transfer_file
 from quorumseal.rpc.transport import LogPage
 from quorumseal.terminal.screen import Screen
@@ -93,6 +94,30 @@ def test_any_other_objection_explains_the_risk(people: CliOrg, history: str) -> 
         people.org.escalate(request, "alice")
 
     assert RISK in people.run("bob", VETO).text
+
+
+def test_a_rejection_explains_the_risk_if_the_coordinator_is_keeping_the_signers_approval(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    people.org.submit_request()
+    withheld = []
+    take = people.link.take
+
+    def withhold_first(envelope: Envelope) -> None:
+        withheld.append(envelope.payload)
+        if envelope.payload != withheld[0]:
+            take(envelope)
+
+    monkeypatch.setattr(people.link, "take", withhold_first)
+    assert "log.withheld" in people.run("bob", APPROVE, exit_code=3).text
+    assert RISK in people.run("bob", VETO).text
+
+
+def test_a_veto_is_not_called_a_rejection_because_of_a_request_that_has_ended(people: CliOrg) -> None:
+    people.org.cancel(people.org.reject(people.org.submit_request(), "bob"), "rita")
+    screen = people.run("bob", VETO, exit_code=None).text
+    assert "You vetoed any emergency release of widget 1.0." in screen
+    assert "You rejected" not in screen
 
 
 def test_a_repeated_rejection_is_one_rejection_on_every_screen(people: CliOrg) -> None:
