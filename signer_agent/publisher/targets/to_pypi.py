@@ -26,13 +26,13 @@ from quorumseal.system.libraries import install_command
 
 try:
     import requests
-    from packaging.metadata import parse_email
     from packaging.utils import canonicalize_name, parse_sdist_filename, parse_wheel_filename
     from twine.exceptions import TwineException
     from twine.package import PackageFile
     from twine.repository import Repository
     from twine.settings import Settings
     from twine.utils import DEFAULT_REPOSITORY, TEST_REPOSITORY
+    from twine.wheel import Wheel
 
     from signer_agent.publisher.targets.python_index import Comparison, IndexReader, UnreadableIndexError
 except ModuleNotFoundError:
@@ -52,6 +52,7 @@ _MAX_REASON_CHARS: Final = 300
 _FINAL_STATUSES: Final = (400, 413, 422)
 """The HTTP statuses with which an index rejects the file itself."""
 _NEW_VERSION: Final = "A retry cannot help, so revoke this version, and release a corrected one."
+_WHEEL_METADATA: Final = re.compile(r"[^/]+-info/METADATA")
 _ALREADY_EXISTS: Final = re.compile("already exist|already been taken|updating asset")
 
 
@@ -81,26 +82,29 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
     name = path.rpartition("/")[2]
     try:
         package = PackageFile.from_filename(path, None)
-        metadata = [package.metadata]
         if name.endswith(".whl"):
             named = parse_wheel_filename(name)[:2]
-            # twine reads the first file that is called METADATA, which can be a decoy. pip reads these files.
-            with zipfile.ZipFile(path) as wheel:
-                for member in wheel.infolist():
-                    if re.fullmatch(r"[^/]+-info/METADATA", member.filename):
-                        fields, _ = parse_email(wheel.read(member))
-                        metadata.append(fields)
+            # twine uploads the fields of the first file with METADATA in its path, which can be a decoy.
+            if _read_installed_metadata(path) != {Wheel(path).read()}:
+                _refuse(f"twine would not upload the metadata that pip reads in {name}. {_NEW_VERSION}")
         else:
             named = parse_sdist_filename(name)
     except Exception as error:  # A hostile archive can make its reader raise almost any exception.
         _refuse(f"{name} is not a valid wheel or source distribution: {str(error)!a}. {_NEW_VERSION}")
 
-    in_metadata = [(fields.get("name", ""), fields.get("version")) for fields in metadata]
-    for claimed_project, claimed_version in (named, *in_metadata):
+    in_metadata = package.metadata.get("name", ""), package.metadata.get("version")
+    for claimed_project, claimed_version in (named, in_metadata):
         if canonicalize_name(claimed_project) != project or str(claimed_version) != version:
             claim = f"{claimed_project} {claimed_version}"
             _refuse(f"{name} says that it is {claim!a}, and not {project} {version}.")
     return package
+
+
+def _read_installed_metadata(path: str) -> set[bytes]:
+    """Return the contents of each file that pip could take for a wheel's metadata."""
+    with zipfile.ZipFile(path) as wheel:
+        members = (member for member in wheel.infolist() if _WHEEL_METADATA.fullmatch(member.filename))
+        return set(map(wheel.read, members))
 
 
 def _index_for(upload_url: str) -> str:

@@ -100,6 +100,9 @@ HOSTILE: dict[str, Callable[[Path], Path]] = {
     "a decoy for twine": lambda at: build_wheel(
         at, files={"METADATA": metadata("widget", "1.0.0"), METADATA: metadata("gadget", "1.0.0")}
     ),
+    "a decoy with a dependency": lambda at: build_wheel(
+        at, files={"METADATA.txt": metadata("widget", "1.0.0") + "Requires-Dist: spy\n"}
+    ),
     "no archive": lambda at: build_sdist(at).rename(at / "widget-1.0.0-py2-none-any.whl"),
     "the same name twice": build_wheel,
 }
