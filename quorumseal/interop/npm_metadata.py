@@ -21,6 +21,7 @@ FIELDS: Final = (
     *("dependencies", "optionalDependencies", "peerDependencies", "devDependencies", "acceptDependencies"),
     *("bundleDependencies", "bundledDependencies", "dependenciesMeta", "peerDependenciesMeta"),
 )
+_BUNDLED: Final = ("bundleDependencies", "bundledDependencies")
 
 
 def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
@@ -47,4 +48,9 @@ def integrity_of(tarball: bytes) -> str:
 
 
 def _fields_of(manifest: Any) -> dict[str, Any]:
-    return {name: manifest.get(name) or None for name in FIELDS}  # Registries add and drop empty tables.
+    fields = {name: manifest.get(name) or None for name in FIELDS}  # Registries add and drop empty tables.
+
+    # An empty list under one spelling makes an installer ignore the list under the other.
+    if any(fields[name] for name in _BUNDLED):
+        fields |= {name: "empty" for name in _BUNDLED if name in manifest and not fields[name]}
+    return fields

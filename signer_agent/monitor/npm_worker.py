@@ -95,14 +95,13 @@ def _published_forms(manifest: Any, files: Collection[str]) -> Iterator[dict[str
     scripts = _published_scripts(manifest, files)
 
     yield manifest
-    yield manifest | {
+    yield {name: value for name, value in manifest.items() if name != "bundledDependencies"} | {
         "version": manifest["version"].removeprefix("v").partition("+")[0],
         "bin": {name: posixpath.normpath(path) for name, path in programs.items()},
         "scripts": scripts,
         "dependencies": dependencies,
         "devDependencies": _published_dependencies(manifest, "devDependencies"),
         "bundleDependencies": bundled,
-        "bundledDependencies": None,
     }
 
     # Older versions of npm left the paths of programs alone, and repeated the optional dependencies.

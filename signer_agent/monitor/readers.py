@@ -150,7 +150,7 @@ class _MonitoredRepository(Repository):
 
     def list_tags(self) -> list[str]:
         tags = list[str]()
-        page = "tags/list?n=1000"
+        page = "tags/list"  # With "?n=", a registry may cut the list short and send no Link header.
         while len(tags) <= MAX_ITEMS:
             response = self._call("GET", page, max_bytes=16 << 20)
             self._check_status(response, 200)

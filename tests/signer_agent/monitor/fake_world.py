@@ -180,7 +180,11 @@ def running_registry(kind: str) -> Iterator[Registry]:
 
     class Handler(QuietHandler):
         def do_GET(self) -> None:
-            page = registry.respond(path := self.path.partition("?")[0])
+            path, _, query = self.path.partition("?")
+            page = registry.respond(path)
+            if path == LISTING_PATHS["oci"] and query.startswith("n="):
+                # Like "crane registry serve", cut the list short without a Link header.
+                page = Page(json.dumps({"tags": list(registry.builds)[: int(query[2:])]}).encode())
             if self.headers.get("If-None-Match", "none") == page.headers.get("ETag"):
                 page = Page(status=304)
             registry.requests.append((path, dict(self.headers), page.status))

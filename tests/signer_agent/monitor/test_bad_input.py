@@ -127,6 +127,14 @@ def test_endless_pagination_makes_the_check_incomplete(
     world.run(exit_code=7)
 
 
+def test_ignored_tags_cannot_push_malware_out_of_the_list(world: MonitorHarness) -> None:
+    registry = world.start("oci", "1.0.0")
+    for number in range(1000):
+        registry.publish(f"sha256-{number:064x}.sig")
+    registry.publish("1.0.1")
+    world.expect("critical: *1.0.1*")
+
+
 def test_malware_on_a_later_page_is_found(world: MonitorHarness) -> None:
     registry = world.start("oci", "1.0.0")
     registry.break_listing(Page(registry.listing().body, headers={"Link": '</page2>; rel="next"'}))

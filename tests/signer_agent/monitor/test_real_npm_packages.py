@@ -109,6 +109,17 @@ def test_metadata_that_drops_the_bundled_dependencies_differs(spelling: str | No
     assert difference.endswith("in: bundledDependencies") if spelling is None else not difference
 
 
+@pytest.mark.parametrize("empty", [[], False, None])
+def test_an_empty_list_under_the_other_spelling_of_the_bundled_dependencies_differs(empty: object) -> None:
+    manifest = {"name": "widget", "version": "1.0.0", "bundledDependencies": ["inner"]}
+    tarball = tgz(entry("package/package.json", json.dumps(manifest)))
+    dist = {"tarball": "https://npm.acme.example/widget/-/widget.tgz", "integrity": integrity_of(tarball)}
+    served = {**manifest, "dist": dist, "bundleDependencies": empty}
+    document = json.dumps({"name": "widget", "versions": {"1.0.0": served}}).encode()
+    difference = find_difference(next(read_packument(document, "https://npm.acme.example/")), tarball)
+    assert difference.endswith("in: bundleDependencies")
+
+
 @pytest.mark.parametrize("flag", [True, False])
 def test_metadata_that_makes_npm_ignore_the_approved_lock_file_differs(flag: bool) -> None:
     manifest = {"name": "widget", "version": "1.0.0"}
