@@ -42,9 +42,9 @@ JAVA_TRUST = """
 keytool -importcert -noprompt -alias acme -file code.pem -keystore trusted.p12 -storepass public
 """
 GPG = """
-mkdir -m 700 gnupg
-gpg --homedir gnupg --batch --passphrase '' --quick-generate-key releases@acme.example rsa2048 sign
-gpg --homedir gnupg --export >acme.gpg; gpg --homedir gnupg --export --armor >acme.asc
+mkdir -m 700 gnupg-{use}
+gpg --homedir gnupg-{use} --batch --passphrase '' --quick-generate-key releases@acme.example rsa2048 sign
+gpg --homedir gnupg-{use} --export --armor >{use}.asc; gpg --homedir gnupg-{use} --export >{use}.gpg
 """
 IN_TOKEN = "openssl softhsm2-util pkcs11-tool"
 INSTALLER = """<Wix xmlns="http://schemas.microsoft.com/wix/2006/wi">
@@ -108,7 +108,7 @@ FORMATS = (
     PackageFormat(
         name="RPM",
         programs="rpmsign rpmbuild rpmkeys gpg",
-        keys=(GPG, 'rpmkeys --dbpath "$PWD/rpmdb" --import acme.asc'),
+        keys=(GPG.format(use="rpm"), 'rpmkeys --dbpath "$PWD/rpmdb" --import rpm.asc'),
         build=f"""echo '{SPEC}' >widget.spec
             rpmbuild --define "_topdir $PWD/rpm" -bb widget.spec; cp rpm/RPMS/noarch/*.rpm ../dist""",
         verify="""rpmkeys --dbpath "$PWD/../signing/rpmdb" --define '_pkgverify_level signature' -K *.rpm""",
@@ -117,12 +117,12 @@ FORMATS = (
     PackageFormat(
         name="apt's index",
         programs="apt-get gpg gpgv",
-        keys=(GPG,),
+        keys=(GPG.format(use="apt"),),
         build="""mkdir ../dist/apt; cd ../dist/apt; printf 'Package: widget\\nVersion: 1.0\\n' >Packages
             printf 'Date: %s\\nSHA256:\\n %s %s Packages\\n' "$(date -Ru)" \\
                 "$(sha256sum <Packages | cut -c -64)" "$(wc -c <Packages)" >Release""",
         verify="""root=$(mktemp -d); mkdir -p "$root/etc/apt" "$root/var/lib/apt/lists/partial"
-            echo "deb [signed-by=$PWD/../signing/acme.gpg] file:$PWD/apt ./" >"$root/etc/apt/sources.list"
+            echo "deb [signed-by=$PWD/../signing/apt.gpg] file:$PWD/apt ./" >"$root/etc/apt/sources.list"
             echo "Dir \\"$root\\"; APT::Sandbox::User \\"$(id -un)\\";" >"$root/apt.conf"
             APT_CONFIG=$root/apt.conf apt-get update --error-on=any""",
         unsigned="is not signed",
@@ -130,19 +130,19 @@ FORMATS = (
     PackageFormat(
         name="dnf's index",
         programs="dnf createrepo_c gpg",
-        keys=(GPG,),
+        keys=(GPG.format(use="rpm"),),
         build="mkdir ../dist/dnf; createrepo_c --no-database ../dist/dnf",
         verify="""dnf -y --installroot "$(mktemp -d)" --releasever 1 --repofrompath "acme,$PWD/dnf" \\
-            --setopt acme.repo_gpgcheck=1 --setopt "acme.gpgkey=file://$PWD/../signing/acme.asc" \\
+            --setopt acme.repo_gpgcheck=1 --setopt "acme.gpgkey=file://$PWD/../signing/rpm.asc" \\
             --setopt acme.skip_if_unavailable=0 makecache""",
         unsigned="GPG verification is enabled, but GPG signature is not available",
     ),
     PackageFormat(
         name="Helm",
         programs="helm gpg",
-        keys=(GPG,),
+        keys=(GPG.format(use="helm"),),
         build="helm create widget; helm package widget --version 1.0.0 --destination ../dist",
-        verify="helm verify --keyring ../signing/acme.gpg widget-1.0.0.tgz",
+        verify="helm verify --keyring ../signing/helm.gpg widget-1.0.0.tgz",
         unsigned="could not load provenance file",
     ),
     PackageFormat(

@@ -130,12 +130,12 @@ def test_apt_and_dnf_accept_packages_signed_by_following_the_linux_guide() -> No
     with reading("rpmsign createrepo_c dnf apt-ftparchive gpg") as alice:
         alice.follow("RPM and Debian packages", BUILDS["RPM"], DEB)
         alice.workshop.run("""mkdir -p root/etc/apt root/var/lib/apt/lists/partial
-            echo "deb [signed-by=$PWD/acme.asc] file:$PWD/signed ./" >root/etc/apt/sources.list
+            echo "deb [signed-by=$PWD/acme-apt.asc] file:$PWD/signed ./" >root/etc/apt/sources.list
             echo "Dir \\"$PWD/root\\"; APT::Sandbox::User \\"$(id -un)\\";" >apt.conf
             export APT_CONFIG=apt.conf; apt-get update --error-on=any; apt-get download widget
             dnf -y --installroot "$PWD/root" --releasever 1 --repofrompath "acme,$PWD/signed" \\
                 --setopt acme.gpgcheck=1 --setopt acme.repo_gpgcheck=1 \\
-                --setopt "acme.gpgkey=file://$PWD/acme.asc" install widget
+                --setopt "acme.gpgkey=file://$PWD/acme-rpm.asc" install widget
         """)
 
 
