@@ -12,12 +12,15 @@ from quorumseal.proofs.log.cosignature import Cosigner, cosigner_key_id, read_co
 from quorumseal.proofs.log.signed_note import KEY_ID_SIZE, signature_line, split_note
 from quorumseal.release_key.policy_receipts import sign_receipt
 from quorumseal.replay.cosignatures import CosignatureNote
+from quorumseal.replay.statement_checks import read_statement
+from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.notes import RequestNotes
 from signer_agent.release_key.signing_host import adopt_policy
+from signer_agent.replica.own_stops import read_stops
 from tests.harness.agents import branch_of, code_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, signer, subject
+from tests.harness.documents import ARTIFACT, DAY, approval, sign, signer, subject
 from tests.harness.in_memory_org import ROOT, InMemoryOrg, witnessed_log
 from tests.harness.key_shares import with_threshold_keys
 from tests.harness.keys import secret
@@ -292,3 +295,22 @@ def test_a_forged_hold_in_the_signers_name_does_not_attract_a_cancellation(peopl
     assert "No release of widget 1.0 is waiting for approval." in result.text
     assert "quorumseal cancel" not in result.text
     assert not people.org.ceremony_state_of(decoy).ending
+
+
+@pytest.mark.parametrize("command", [VETO, "revoke widget@1.0 --reason Malware. --yes"])
+def test_a_forged_approval_in_a_transfer_file_erases_no_record_of_a_withheld_stop(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    request = people.org.submit_request() if command == VETO else people.org.release()
+    monkeypatch.setattr(people.link, "take", lambda _: None)
+    people.run("carol", command, exit_code=3)
+    home = people.agent_factory.home("carol")
+    ((digest, record),) = read_stops(home)
+
+    forged = replace(
+        read_statement(approval("dan", request, people.org.now, "security").payload), request=digest
+    )
+    write_transfer_file("forged", [SignedItem(envelope=sign(forged, "stranger"))])
+    people.run("carol", "submit forged", exit_code=None)
+
+    assert list(read_stops(home)) == [(digest, record)]
