@@ -8,6 +8,7 @@ import pytest
 from quorumseal.errors import ProofError
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.statements import Approval
 from quorumseal.proofs.log.cosignature import Cosigner, cosigner_key_id, read_cosignatures
 from quorumseal.proofs.log.signed_note import KEY_ID_SIZE, signature_line, split_note
 from quorumseal.release_key.policy_receipts import sign_receipt
@@ -307,9 +308,9 @@ def test_a_forged_approval_in_a_transfer_file_erases_no_record_of_a_withheld_sto
     home = people.agent_factory.home("carol")
     ((digest, record),) = read_stops(home)
 
-    forged = replace(
-        read_statement(approval("dan", request, people.org.now, "security").payload), request=digest
-    )
+    genuine = read_statement(approval("dan", request, people.org.now, "security").payload)
+    assert isinstance(genuine, Approval)
+    forged = replace(genuine, request=digest)
     write_transfer_file("forged", [SignedItem(envelope=sign(forged, "stranger"))])
     people.run("carol", "submit forged", exit_code=None)
 
