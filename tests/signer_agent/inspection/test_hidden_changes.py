@@ -217,12 +217,12 @@ def test_a_link_in_an_sdist_is_a_warning_unless_it_is_an_unchanged_symbolic_link
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("path", "code"), [("p/b", "package-link"), ("p/d/b", "unreadable")])
-def test_a_link_in_an_npm_package_is_a_warning_and_is_refused_in_a_subdirectory(
-    tmp_path: Path, path: str, code: str
+@pytest.mark.parametrize(("top", "code"), [("widget", "package-link"), ("package", "unreadable")])
+def test_a_link_is_refused_in_an_npm_package_and_is_a_warning_in_a_source_tree(
+    tmp_path: Path, top: str, code: str
 ) -> None:
-    files = entry("p/package.json", '{"name": "w"}'), entry("p/d/a")
-    old, new = tgz(*files, entry(path)), tgz(*files, hard_link(path, "p/d/a"))
+    files = entry(f"{top}/package.json", '{"name": "w"}'), entry(f"{top}/d/a")
+    old, new = tgz(*files, entry(f"{top}/d/b")), tgz(*files, hard_link(f"{top}/d/b", f"{top}/d/a"))
     assert change_of(tmp_path, old, new).warnings[0].code == code
 
 

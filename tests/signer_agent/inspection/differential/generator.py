@@ -352,7 +352,7 @@ class TarDraft:
         self.members.append(TarMember(name, kind=kind, link=target, mode=self.random.choice((0o644, 0o755))))
 
     def add_file_behind_hard_link(self) -> None:
-        self.members.append(TarMember(f"{self.top}again", kind=tarfile.LNKTYPE, link=f"{self.top}w/strict"))
+        self.members.append(TarMember(f"{self.top}w/again", kind=tarfile.LNKTYPE, link=f"{self.top}w/strict"))
         self.members.append(TarMember(self.top + _new_name(self.random), _payload(self.random)))
 
     def split_character_between_chunks(self) -> None:

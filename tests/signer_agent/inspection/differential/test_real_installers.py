@@ -176,6 +176,7 @@ def test_the_oracle_notices_a_lost_name_and_text_that_the_diff_leaves_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tar_archive, "_check_short_names", lambda *_: None)
+    monkeypatch.setattr(artifact, "_check_npm_links", lambda _: None)
     monkeypatch.setattr(reading, "read_contents", lambda *_, **__: {})
     cases = [build("npm", [name]) for name in ("split_character_between_chunks", "add_file_behind_hard_link")]
     _, (lost_name, hidden_text) = run_campaign(tmp_path, installers.install_with_npm, cases)
