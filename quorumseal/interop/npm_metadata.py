@@ -50,6 +50,9 @@ def integrity_of(tarball: bytes) -> str:
 def _fields_of(manifest: Any) -> dict[str, Any]:
     fields = {name: manifest.get(name) or None for name in FIELDS}  # Registries add and drop empty tables.
 
+    # Unlike Python, JavaScript takes an empty list or table for true.
+    fields["_hasShrinkwrap"] = manifest.get("_hasShrinkwrap") not in (None, False) or None
+
     # An empty list under one spelling makes an installer ignore the list under the other.
     if any(fields[name] for name in _BUNDLED):
         fields |= {name: "empty" for name in _BUNDLED if name in manifest and not fields[name]}

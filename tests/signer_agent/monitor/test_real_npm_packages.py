@@ -131,3 +131,14 @@ def test_metadata_that_makes_npm_ignore_the_approved_lock_file_differs(flag: boo
     document = json.dumps({"name": "widget", "versions": {"1.0.0": served}}).encode()
     difference = find_difference(next(read_packument(document, "https://npm.acme.example/")), tarball)
     assert not difference if flag else difference.endswith("in: _hasShrinkwrap")
+
+
+@pytest.mark.parametrize("flag", [[], {}])
+def test_an_empty_value_that_javascript_takes_for_true_announces_a_shrinkwrap(flag: object) -> None:
+    manifest = {"name": "widget", "version": "1.0.0"}
+    tarball = tgz(entry("package/package.json", json.dumps(manifest)))
+    dist = {"tarball": "https://npm.acme.example/widget/-/widget.tgz", "integrity": integrity_of(tarball)}
+    served = {**manifest, "dist": dist, "_hasShrinkwrap": flag}
+    document = json.dumps({"name": "widget", "versions": {"1.0.0": served}}).encode()
+    difference = find_difference(next(read_packument(document, "https://npm.acme.example/")), tarball)
+    assert difference.endswith("in: _hasShrinkwrap")
