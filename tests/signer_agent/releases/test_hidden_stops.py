@@ -315,3 +315,21 @@ def test_a_forged_approval_in_a_transfer_file_erases_no_record_of_a_withheld_sto
     people.run("carol", "submit forged", exit_code=None)
 
     assert list(read_stops(home)) == [(digest, record)]
+
+
+def test_an_earlier_copy_of_a_proposal_does_not_end_the_warning_about_a_withheld_policy(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    copies = []
+
+    def withhold_policy(proposal: Proposal) -> None:
+        copies.append(proposal)
+        people.link.proposals = [proposal] if awaited_signers(proposal, people.org.state) else []
+
+    monkeypatch.setattr(people.link, "put_proposal", withhold_policy)
+    name = people.run("alice", "policy edit --renew --yes --json").json["proposal"]
+    people.run("bob", f"policy sign {name} --yes", exit_code=3)
+
+    write_transfer_file("earlier", copies[:1])
+    people.run("bob", "submit earlier", exit_code=None)
+    assert "is fully signed, but is NOT in" in people.run("bob", "list", exit_code=None).text
