@@ -166,6 +166,10 @@ class CallDispatcher:
         except Exception as error:
             failure = _error_of(error, method, caller)
             outcome = _outcome_of(failure)
+
+            # gRPC keeps the error in a reference cycle. Its frames would keep the whole request in memory
+            # until the next garbage collection, which depends on the number of objects and not on their size.
+            error.__traceback__ = error.__context__ = error.__cause__ = None
             await _abort(context, failure)
         finally:
             CALL_SECONDS.labels(method, outcome).observe(loop.time() - began)

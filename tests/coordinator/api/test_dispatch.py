@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the limits on the resources that a hostile caller can consume."""
 
+import gc
 import logging
 import random
 import socket
 import ssl
 import threading
+import tracemalloc
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -184,3 +186,18 @@ def test_an_idle_connection_is_ended(tmp_path: Path) -> None:
             idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4" + bytes(5))
             while idle.recv(4096):
                 pass
+
+
+@pytest.mark.slow
+def test_refused_requests_are_freed_without_a_garbage_collection(tmp_path: Path) -> None:
+    message = wire.SubmitProposalRequest(proposal=bytes(4 << 20)).SerializeToString() + b"\x78\x01"
+    with GrpcOrg(str(tmp_path / "database")) as org:
+        gc.disable()
+        tracemalloc.start()
+        try:
+            for _ in range(5):
+                assert error_of(call_raw_rpc, org, "SubmitProposal", message).code == "message.unknown_field"
+            eventually(lambda: tracemalloc.get_traced_memory()[0] < 2 * len(message), seconds=5)
+        finally:
+            tracemalloc.stop()
+            gc.enable()
