@@ -21,6 +21,7 @@ from tests.harness.documents import (
     names,
     need,
     rejection,
+    revoked_keys,
     rule,
     sign,
     signer,
@@ -122,6 +123,20 @@ def test_a_signers_requests_for_one_version_and_action_have_a_quota(monkeypatch:
     assert attempt(org, org.submit_request, "alice", version="1.0-rc") == OK
     assert attempt(org, org.submit_request, action="break-glass", version="1.0-rc") == OK
     assert attempt(org, org.submit_request, version="2.0") == OK
+
+
+def test_the_requests_of_a_revoked_key_do_not_count_toward_that_quota(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_SIGNED_BYTES", 12_000)
+    org = InMemoryOrg()
+    for _ in range(2):
+        org.cancel(org.submit_request("dan", **files(15)), "dan")
+    assert attempt(org, org.submit_request, "dan/spare") == "request.quota size"
+
+    others = tuple(member for member in POLICY.signers if member.name != "dan")
+    org.change(signers=(*others, signer("dan/spare", "security")), revoked_keys=revoked_keys("dan"))
+    assert attempt(org, org.submit_request, "dan/spare") == OK
 
 
 def test_a_signers_open_requests_count_toward_that_quota(monkeypatch: pytest.MonkeyPatch) -> None:
