@@ -51,11 +51,17 @@ def test_an_archive_in_which_an_installer_could_find_a_hidden_header_is_refused(
 
 
 @pytest.mark.parametrize("distance", [0xFFFF, 0x10000, 0x10100])
-def test_a_zip_in_a_gzip_header_is_found_wherever_an_installer_stops_searching(distance: int) -> None:
+def test_a_zip_in_a_gzip_header_is_found_wherever_an_installer_stops_searching(
+    distance: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     hidden = zipped({"w/setup.py": "run()"})
     outer = tgz(MANIFEST)
     data = outer[:3] + b"\4" + outer[4:10] + len(hidden).to_bytes(2, "little") + hidden + outer[10:]
     padded = data.ljust(data.rindex(b"PK\5\6") + 22 + distance, b"\0")
+    assert "an extra field" in read(padded, "widget.tar.gz").incomplete
+
+    # The search for a zip must also find it alone, because other formats have room for one too.
+    monkeypatch.setattr("signer_agent.inspection.formats.decompression._GZIP_EXTRA_FIELD", 0)
     assert "also a valid zip" in read(padded, "widget.tar.gz").incomplete
 
 

@@ -122,7 +122,7 @@ def test_a_new_log_does_not_reset_the_break_glass_quota(people: CliOrg) -> None:
         *POLICY.rules[1:],
     ),
 )
-def test_a_machine_signer_does_not_ratify_a_break_glass_release_from_an_earlier_log(people: CliOrg) -> None:
+def test_a_rebuilder_ratifies_a_break_glass_release_from_an_earlier_log(people: CliOrg) -> None:
     people.org.release("1.0", "break-glass")
     for _ in range(2):
         people.link.start_planned_log()
@@ -132,8 +132,8 @@ def test_a_machine_signer_does_not_ratify_a_break_glass_release_from_an_earlier_
     people.build(GOOD, f"widget@1.0/{ARTIFACT}")
     output = StringIO()
     AutoApprover(Screen(output)).approve_matching(people.agent_factory.synced("ci"))
-    assert people.signers() == []
-    assert output.getvalue() == ""
+    assert people.signers() == ["ci"]
+    assert output.getvalue() == "✓ Approved widget 1.0, which matches the local build.\n"
 
 
 def test_votes_that_are_forged_at_the_end_of_a_finished_log_block_nobody(
