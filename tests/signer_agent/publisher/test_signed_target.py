@@ -134,6 +134,18 @@ def test_a_refusal_by_the_signing_host_is_shown_and_nothing_is_delivered(publish
     assert "Send the bundle first" in result.text
 
 
+def test_a_target_with_fewer_files_does_not_deliver_what_another_target_saved(publisher: Publisher) -> None:
+    request = publisher.site.release()
+    publisher.run(request)
+    delivered = Path("delivered").read_text()
+
+    assert publisher.run(request, names=("widget.exe",)).exit == 1
+    assert not Path("delivered").exists()
+
+    assert publisher.run(request).exit == 0
+    assert Path("delivered").read_text() == delivered
+
+
 def test_the_signing_script_gets_an_image_under_the_name_of_its_destination(publisher: Publisher) -> None:
     staging = "registry.acme.example/widget"
     location = "oci:public.acme.example/widget"
