@@ -29,8 +29,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import datetime
 from functools import partial
-from hashlib import sha256
-from itertools import chain, permutations
+from itertools import chain, groupby, permutations
 from pathlib import Path
 from typing import Final
 
@@ -43,7 +42,7 @@ from coordinator.log.backup import (
 )
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import import_log, read_database, read_entries
-from coordinator.log.rollback_detector import DISCARDED_KIND, EVIDENCE_KINDS
+from coordinator.log.rollback_detector import DISCARDED_KIND, EVIDENCE_KINDS, copy_evidence
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
@@ -93,8 +92,12 @@ class RestoreResult(Frozen):
 class _Source(Frozen, kw_only=False):
     name: Path
     read: Callable[[], Iterator[Item]]
-    size: int
+    log_sizes: tuple[int, ...]
     storage: Storage | None
+
+    @property
+    def size(self) -> int:
+        return sum(self.log_sizes)
 
 
 class _Branch(Frozen, kw_only=False):
@@ -243,15 +246,8 @@ def _copy_unlogged_data(
 
 
 def _copy_evidence(source: Storage, target: Storage) -> None:
-    """Add a source's evidence of a rollback to the target.
-
-    Each item is named by its hash. If the source chose the name, an edited backup could replace the evidence
-    from another source with something harmless.
-    """
     with source.reading() as reader, target.writing() as writer:
-        for kind in EVIDENCE_KINDS:
-            for evidence in reader.kv_items(kind).values():
-                writer.kv_put(kind, sha256(evidence).hexdigest(), evidence)
+        copy_evidence(reader, writer)
 
 
 def _find_intact_database(sources: Sequence[_Source]) -> Storage | None:
@@ -352,8 +348,9 @@ class _Replayer:
             with self._reading(name):
                 sources.append(self._open(name))
 
+        # A finished log cannot grow, so the source with the most entries of the earliest log comes first.
         branches = list[_Branch]()
-        for source in sorted(sources, key=lambda source: source.size, reverse=True):
+        for source in sorted(sources, key=lambda source: source.log_sizes, reverse=True):
             # A source that ends before a split agrees with several branches, and joins all of them.
             has_branch = False
             for branch in branches:
@@ -383,8 +380,7 @@ class _Replayer:
         else:
             read = partial(read_database, storage)
 
-        size = sum(len(item.entries) for item in read() if isinstance(item, LogPage))
-        return _Source(name, read, size, storage)
+        return _Source(name, read, _measure_logs(read()), storage)
 
     def _new_branch(self) -> _Branch:
         storage = Storage(str(self._new_file()), self._organization, create=True)
@@ -412,6 +408,18 @@ class _Replayer:
 
             error.lead = f"Nothing was changed, because {shell_quote(str(name))} cannot be restored"
             raise error from None
+
+
+def _measure_logs(items: Iterator[Item]) -> tuple[int, ...]:
+    """Return the size of each log in a source, oldest first.
+
+    A log's pages count only until the next log begins, because an import does not verify any later ones.
+    """
+    pages = (item for item in items if isinstance(item, LogPage) and item.origin)
+    sizes = dict[str, int]()
+    for origin, consecutive_pages in groupby(pages, key=lambda page: page.origin):
+        sizes.setdefault(origin, max(page.end for page in consecutive_pages))
+    return tuple(sizes.values())
 
 
 def _add(source: _Source, branch: _Branch, at: datetime) -> None:

@@ -173,6 +173,27 @@ def test_the_end_of_a_finished_log_is_not_dropped() -> None:
     assert "Only in carol: the revocation of widget 1.0" in refused.text
 
 
+@pytest.mark.parametrize("padding", ["repeated pages", "entries after the new log"])
+def test_a_padded_export_cannot_drop_the_last_cosignature_of_a_finished_log(padding: str) -> None:
+    org = org_of_yesterday()
+    org.release("2.0", witness="")
+    shortened = org.page()
+    org.cosign_checkpoint("alice")
+    cosignature = org.page().entries[-1]
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+
+    if padding == "repeated pages":
+        pages = [shortened, shortened, org.page()]
+    else:
+        extra = replace(shortened, start=shortened.end, entries=(cosignature,) * 9, checkpoint=b"")
+        pages = [shortened, org.page(), extra]
+    write_transfer_file("mallory", pages)
+
+    run_operator_command(f"coordinator restore mallory {export(org, 'alice')} {NEW_LOG}")
+
+    assert stored_state().size == org.state.size
+
+
 def test_a_new_log_from_a_retired_root_does_not_win_against_the_policy_that_retired_it() -> None:
     org = org_of_yesterday()
     retired = branch_of(org)
@@ -450,3 +471,28 @@ def test_an_edit_of_what_a_backup_derives_from_its_log_has_no_effect(
         assert not any(map(reader.kv_items, (ANSWERED, EXCUSED, "service secrets")))
     assert restored["awaited"] == ["alice", "bob", "carol"]
     assert not [*DIRECTORY.glob(".restore-*")]
+
+
+@pytest.mark.parametrize(
+    ("checkpoint", "is_kept"),
+    [
+        (b"log.acme.example/1\n99\n" + b"0" * 64, True),
+        (b"log.invented.example/1\n99\n" + b"0" * 64, False),
+        (b"log.acme.example/1\n-1\n" + b"0" * 64, False),
+        (b"\xff junk", False),
+    ],
+)
+def test_a_backups_evidence_of_a_rollback_is_kept_only_if_it_is_a_checkpoint_of_a_restored_log(
+    checkpoint: bytes, is_kept: bool
+) -> None:
+    set_up_with_log()
+    run_operator_command("coordinator backup night")
+    lose_database()
+    kind = "checkpoint that the log lacked"
+    with closing(sqlite3.connect("night")) as backup, backup:
+        backup.execute("INSERT INTO papers VALUES (?, 'planted', ?)", [kind, checkpoint])
+
+    run_operator_command("coordinator restore night", exit_code=None)
+
+    with closing(Storage(settings().database, "acme")) as storage, storage.reading() as reader:
+        assert list(reader.kv_items(kind).values()) == ([checkpoint] if is_kept else [])

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+from unittest.mock import Mock
+
 import pytest
 
 from quorumseal.errors import QuorumsealError
@@ -76,6 +78,20 @@ def test_a_witness_that_lost_its_replica_still_cosigns_the_same_history_and_a_ne
     agent_factory.link.start_new_log()
     alice.sync()
     assert len(agent_factory.link.cosigned) == 3
+
+
+def test_a_witness_that_lost_its_replica_first_reads_from_its_last_cosignature(
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cosigned = agent_factory.org.state.checkpoint
+    alice = without_replica(agent_factory, agent_factory.synced("alice"))
+    spy = Mock(wraps=agent_factory.link.read_log)
+    monkeypatch.setattr(agent_factory.link, "read_log", spy)
+
+    alice.sync()
+
+    positions = [call.args for call in spy.call_args_list]
+    assert positions[:2] == [(cosigned.origin, cosigned.size), (None, 0)]
 
 
 def test_a_witness_with_a_damaged_record_of_its_last_cosignature_refuses_to_cosign(
