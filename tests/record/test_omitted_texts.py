@@ -46,6 +46,16 @@ def test_failed_requests_crowd_out_neither_an_open_request_nor_a_colleague() -> 
     assert SCRIPT in [shared.finding for shared in record.findings]
 
 
+def test_findings_on_an_open_request_are_shown_although_an_omitted_request_has_the_same_ones() -> None:
+    org = InMemoryOrg()
+    notes = org.decision_notes(SCRIPT)
+    org.cancel(org.approve(org.submit_request(), "bob", notes=notes), "rita")
+    fail_requests(org, 8)
+    org.approve(org.submit_request(), "alice", notes=notes)
+
+    assert SCRIPT in [shared.finding for shared in org.record().findings]
+
+
 def test_failed_requests_do_not_crowd_out_an_approved_request() -> None:
     org = InMemoryOrg()
     org.release()

@@ -304,6 +304,18 @@ def test_a_connection_gets_one_response_unless_its_request_is_above_a_limit(
     assert read_response(start_request(port, POST + rest)).count(b"HTTP/1.1 ") == responses
 
 
+@pytest.mark.parametrize(("chunks", "responses"), [(100, 1), (300, 0)])
+def test_a_request_that_arrives_in_parts_is_dropped_if_they_have_too_much_white_space_together(
+    port: int, chunks: int, responses: int
+) -> None:
+    head = POST + b"Expect: 100-continue\r\n" + b"a:\r\n" * 600 + CHUNKED
+    with start_request(port, head) as connection:
+        # This answer shows that the server has read the first part by itself.
+        assert connection.recv(4096).startswith(b"HTTP/1.1 100")
+        connection.sendall(b"1\r\nx\r\n" * chunks + b"0\r\n\r\n")
+        assert read_response(connection).count(b"HTTP/1.1 200") == responses
+
+
 def test_the_largest_unfinished_request_is_dropped_when_all_together_are_too_large(
     port: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
