@@ -141,14 +141,12 @@ def _plain_zip(*, is_wide: bool) -> bytes:
 
 
 def seeds() -> Iterator[bytes]:
-    first = entry("package/a.js", "1")
+    first = entry("widget/a.js", "1")
     tars = [
-        first + entry("package/b", kind=tarfile.SYMTYPE, link="a.js") + entry("package/c/", kind=b"5"),
-        first
-        + entry("package/b", kind=tarfile.LNKTYPE, link="package/a.js")
-        + entry("package/c", mode=0o4755),
-        first + entry("package/" + "long" * 30, "2"),
-        first + entry("package/b", "2", pax={"path": "package/é", "size": "1", "mtime": "1.5"}),
+        first + entry("widget/b", kind=tarfile.SYMTYPE, link="a.js") + entry("widget/c/", kind=b"5"),
+        first + entry("widget/b", kind=tarfile.LNKTYPE, link="widget/a.js") + entry("widget/c", mode=0o4755),
+        first + entry("widget/" + "long" * 30, "2"),
+        first + entry("widget/b", "2", pax={"path": "widget/é", "size": "1", "mtime": "1.5"}),
         entry("all", b"13 comment=a\n", kind=b"g") + entry("etc/.wh.a") + entry("etc/.wh..wh..opq"),
     ]
     yield from (bytes([wrapping]) + tar for tar in tars for wrapping in (2, 3, 4, 5))
