@@ -42,7 +42,13 @@ from signer_agent.organization.join_confirmation import check_code_of_log
 from signer_agent.replica.database import ReplicaDatabase
 from signer_agent.replica.own_stops import OwnStop, StopKind, remember_stop
 from signer_agent.replica.replica import Replica
-from signer_agent.replica.sync import PinnedOrganization, has_checkpoint, read_cosigned, read_log
+from signer_agent.replica.sync import (
+    PinnedOrganization,
+    has_checkpoint,
+    read_cosigned,
+    read_log,
+    report_position,
+)
 
 _MISMATCHES: Final = ("log.seal", "log.fork", "log.behind", "log.broken")
 
@@ -133,6 +139,7 @@ def _loses_nothing(state: LogState | None, proposals: list[Proposal]) -> bool:
 @contextmanager
 def reading_whole_log(agent: Agent) -> Iterator[Replica]:
     """Verify the coordinator's whole history into a temporary replica."""
+    report_position(agent.replica, agent.transport)
     with (
         TemporaryDirectory(prefix="restored-", dir=agent.home.directory) as directory,
         closing(ReplicaDatabase(AgentHome(Path(directory), option=agent.home.option))) as database,

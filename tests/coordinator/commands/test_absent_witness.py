@@ -79,7 +79,7 @@ def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning
         == "usage.arguments"
     )
     shown = team.run(OPERATOR, "coordinator restore --no-status --without carol").text
-    assert "the coordinator stops writing when that witness returns" in shown
+    assert "that witness cannot continue, and the coordinator may stop writing" in shown
     team.run("bob", f"request widget@2.0 {team.build('2.0')} --yes")
 
 

@@ -5,6 +5,7 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from signer_agent.agent import Agent
+from signer_agent.organization.join_recovery import reading_whole_log
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import approval
 from tests.harness.in_memory_org import ROLES
@@ -92,6 +93,26 @@ def test_a_witness_that_lost_its_replica_first_reads_from_its_last_cosignature(
 
     positions = [call.args for call in spy.call_args_list]
     assert positions[:2] == [(cosigned.origin, cosigned.size), (None, 0)]
+
+
+@pytest.mark.parametrize("has_replica", [True, False])
+def test_a_witness_reports_its_position_before_it_reads_the_whole_log_to_join_again(
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch, has_replica: bool
+) -> None:
+    cosigned = agent_factory.org.state.checkpoint
+    alice = agent_factory.synced("alice")
+    stored = alice.state.checkpoint
+    assert stored.size > cosigned.size
+    if not has_replica:
+        alice = without_replica(agent_factory, alice)
+    spy = Mock(wraps=agent_factory.link.read_log)
+    monkeypatch.setattr(agent_factory.link, "read_log", spy)
+
+    with reading_whole_log(alice):
+        positions = [call.args for call in spy.call_args_list]
+
+    seen = stored if has_replica else cosigned
+    assert positions[:2] == [(seen.origin, seen.size), (None, 0)]
 
 
 def test_a_witness_with_a_damaged_record_of_its_last_cosignature_refuses_to_cosign(
