@@ -166,7 +166,7 @@ class RollbackDetector:
         self._examined_proofs: Mapping[str, bytes] = {}
         """The checkpoints that were stored as proof of lost log entries, as of the last ``examine``."""
         self._witness_reports: dict[str, tuple[str | None, int]] = {}
-        """The origin and log size that each witness reported, by key ID, until the database has them."""
+        """The origin and log size that each witness reported, by key ID, until they are stored."""
         self._unsaved: dict[str, bytes] = {}
 
     @property
@@ -280,11 +280,9 @@ class RollbackDetector:
         """Record how far a witness says it has read, if the coordinator is waiting for witnesses.
 
         The report is tied to the key instead of its owner, because the lost entries may have revoked the key.
-        It stands until the database has the reported entries. A witness that finds entries missing may go on
-        to read the log from its start, and those reads must not count as a confirmation.
         """
         if self._waiting is not None:
-            self._witness_reports.setdefault(key_id, (origin, size))
+            self._witness_reports[key_id] = origin, size
 
     def check_checkpoint(self, transaction: Transaction, head: LogHead, note: bytes) -> None:
         """Raise an error unless the signed checkpoint in ``note`` is part of this log's history.
@@ -300,19 +298,12 @@ class RollbackDetector:
 
     def _store_witness_reports(self, transaction: Transaction, head: LogHead | None) -> None:
         """Store how far each witness had read, so that standbys and ``restore`` know who has reported."""
-        for key_id, (origin, size) in self._witness_reports.copy().items():
-            if head is not None and _has_entries(head, origin, size):
-                transaction.kv_put(ANSWERED, key_id, self._location.encode())
-                del self._witness_reports[key_id]
-            else:
-                transaction.kv_put(ANSWERED, key_id, None)
+        while self._witness_reports and head is not None:
+            key_id, (origin, size) = self._witness_reports.popitem()
+            log = head.find_log(origin or head.log.origin)
+            knows_no_more = log is not None and (size <= log.size or log in head.finished)
+            transaction.kv_put(ANSWERED, key_id, self._location.encode() if knows_no_more else None)
         transaction.flush()
-
-
-def _has_entries(head: LogHead, origin: str | None, size: int) -> bool:
-    """Return whether the database has this many entries of a log, or has replaced that log with a new one."""
-    log = head.find_log(origin or head.log.origin)
-    return log is not None and (size <= log.size or log in head.finished)
 
 
 def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:

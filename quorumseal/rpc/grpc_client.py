@@ -18,7 +18,7 @@ from google.protobuf.message import DecodeError, Message
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.proofs.log.merkle import HASH_SIZE
-from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES
+from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES, Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json
@@ -73,10 +73,15 @@ class GrpcTransport:
     def __init__(self, channels: ChannelPool) -> None:
         self._channels = channels
 
-    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+    def read_log(
+        self, origin: str | None, start: int, *, wait_seconds: float = 0, seen: Checkpoint | None = None
+    ) -> LogPage:
         wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
         max_wait = write_duration(wait_seconds)
         request = wire.ReadLogRequest(origin=origin or "", start_index=start, max_wait=max_wait)
+        if seen is not None:
+            request.seen_origin = seen.origin
+            request.seen_size = seen.size
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
 
         with _parsing_response():

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 from quorumseal.frozen import Frozen, field
 from quorumseal.proofs.log.merkle import HASH_SIZE
+from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
@@ -136,12 +137,17 @@ class ArtifactChunk(Frozen):
 class LogSource(Protocol):
     """Anything from which a replica can read unverified pages of the log."""
 
-    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+    def read_log(
+        self, origin: str | None, start: int, *, wait_seconds: float = 0, seen: Checkpoint | None = None
+    ) -> LogPage:
         """Return the page that follows the first ``start`` entries of the log named ``origin``.
 
         If ``origin`` is None, the page is from the organization's first log. If the caller has reached
         the end of a log that has a successor, the page is from the successor. Before the organization exists,
         the page has no origin and no entries. If nothing is new, the call may wait up to ``wait_seconds``.
+
+        ``seen`` is the newest checkpoint that the agent knows, which may be far beyond ``start``. A restored
+        coordinator publishes nothing while a witness has seen entries that the database lacks.
         """
 
 

@@ -8,6 +8,7 @@ from typing import NoReturn
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
@@ -38,7 +39,14 @@ class OfflineTransport:
         self._expected: tuple[str, int] | None = None
         """The origin and start index of the next sequential read, which needs no rescan of the file."""
 
-    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+    def read_log(
+        self,
+        origin: str | None,
+        start: int,
+        *,
+        wait_seconds: float = 0,
+        seen: Checkpoint | None = None,  # noqa: ARG002
+    ) -> LogPage:
         if wait_seconds:
             raise _needs_network("Waiting")
 

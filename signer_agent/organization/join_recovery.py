@@ -44,10 +44,10 @@ from signer_agent.replica.own_stops import OwnStop, StopKind, remember_stop
 from signer_agent.replica.replica import Replica
 from signer_agent.replica.sync import (
     PinnedOrganization,
+    find_newest_seen,
     has_checkpoint,
     read_cosigned,
     read_log,
-    report_position,
 )
 
 _MISMATCHES: Final = ("log.seal", "log.fork", "log.behind", "log.broken")
@@ -139,7 +139,7 @@ def _loses_nothing(state: LogState | None, proposals: list[Proposal]) -> bool:
 @contextmanager
 def reading_whole_log(agent: Agent) -> Iterator[Replica]:
     """Verify the coordinator's whole history into a temporary replica."""
-    report_position(agent.replica, agent.transport)
+    seen = find_newest_seen(agent.replica, read_cosigned(agent.home))
     with (
         TemporaryDirectory(prefix="restored-", dir=agent.home.directory) as directory,
         closing(ReplicaDatabase(AgentHome(Path(directory), option=agent.home.option))) as database,
@@ -147,7 +147,7 @@ def reading_whole_log(agent: Agent) -> Iterator[Replica]:
         restored = Replica(database)
         pinned = agent.home.find_trusted_root()
         expected = PinnedOrganization(organization=agent.settings.organization, pinned=pinned)
-        read_log(restored, agent.transport, expected, 0, agent.time_budget)
+        read_log(restored, agent.transport, expected, 0, agent.time_budget, seen=seen)
         yield restored
 
 

@@ -49,6 +49,8 @@ def _find_reason(agent: Agent) -> str | None:
         with reading_whole_log(agent) as current:
             state = current.state or state
     except QuorumsealError as error:
+        if error.code == "home.damaged":
+            raise
         if error.code == "key.blocked":
             return "The coordinator says that your agent key is blocked"
         # An agent that no policy has listed yet can enroll its keys again.

@@ -12,6 +12,7 @@ import time
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.transport import MIN_BYTES_PER_SECOND, CoordinatorTimeBudget, LogPage, LogSource
 from quorumseal.terminal.screen import Screen, progress_meter
@@ -39,14 +40,21 @@ class LogDownload:
         transport: The connection to the coordinator, or a transfer file.
         wait_seconds: How long the coordinator may wait for a new entry before it sends the first page.
         time_budget: The time limit for downloading and verifying the entries.
+        seen: The newest checkpoint that the agent knows, which every read reports to the coordinator.
     """
 
     def __init__(
-        self, replica: Replica, transport: LogSource, wait_seconds: float, time_budget: CoordinatorTimeBudget
+        self,
+        replica: Replica,
+        transport: LogSource,
+        wait_seconds: float,
+        time_budget: CoordinatorTimeBudget,
+        seen: Checkpoint | None,
     ) -> None:
         self._replica = replica
         self._transport = transport
         self._time_budget = time_budget
+        self._seen = seen
 
         self._base = replica.state.size if replica.state else 0
         self._count, self._size = replica.measure_draft()
@@ -59,7 +67,7 @@ class LogDownload:
     def fetch(self, origin: str | None, start: int) -> LogPage:
         """Return the page that follows the first ``start`` entries of a log, unless it exceeds a limit."""
         try:
-            page = self._transport.read_log(origin, start, wait_seconds=self._wait_seconds)
+            page = self._transport.read_log(origin, start, wait_seconds=self._wait_seconds, seen=self._seen)
         except QuorumsealError:
             if self._count:  # If the RPC failed because time ran out, report that and the saved progress.
                 self.check_time_budget()

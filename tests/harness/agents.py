@@ -13,6 +13,7 @@ from quorumseal.keys.key_files import write_key_file
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.retirement import draft_new_log
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKey
 from quorumseal.replay.log_state import append_entry, start_log
@@ -97,7 +98,14 @@ class FakeTransport:
             proposal = sign_proposal(proposal, secret(name), state)
         org.adopt(proposal)
 
-    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+    def read_log(
+        self,
+        origin: str | None,
+        start: int,
+        *,
+        wait_seconds: float = 0,
+        seen: Checkpoint | None = None,  # noqa: ARG002
+    ) -> LogPage:
         self._count("wait" if wait_seconds else "read")
         state = self.org.state
         logs = [*self.finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]

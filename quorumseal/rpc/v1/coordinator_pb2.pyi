@@ -721,12 +721,20 @@ class ReadLogRequest(_message.Message):
     ORIGIN_FIELD_NUMBER: _builtins.int
     START_INDEX_FIELD_NUMBER: _builtins.int
     MAX_WAIT_FIELD_NUMBER: _builtins.int
+    SEEN_ORIGIN_FIELD_NUMBER: _builtins.int
+    SEEN_SIZE_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
     """The origin (unique name) of the log that the caller has been reading. It is empty if the caller has not
     read any log yet.
     """
     start_index: _builtins.int
     """The number of entries of that log that the caller already has."""
+    seen_origin: _builtins.str
+    """The origin of the newest checkpoint that the caller has seen. A witness must set it if it reads entries
+    again, because a restored coordinator otherwise takes `start_index` as all that the witness knows.
+    """
+    seen_size: _builtins.int
+    """The size of that checkpoint."""
     @_builtins.property
     def max_wait(self) -> _duration_pb2.Duration:
         """How long to wait if there are no new entries. The maximum is 60 seconds."""
@@ -737,10 +745,12 @@ class ReadLogRequest(_message.Message):
         origin: _builtins.str = ...,
         start_index: _builtins.int = ...,
         max_wait: _duration_pb2.Duration | None = ...,
+        seen_origin: _builtins.str = ...,
+        seen_size: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait", "origin", b"origin", "start_index", b"start_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait", "origin", b"origin", "seen_origin", b"seen_origin", "seen_size", b"seen_size", "start_index", b"start_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

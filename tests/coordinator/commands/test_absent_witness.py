@@ -72,6 +72,31 @@ def test_a_log_export_does_not_replace_an_absent_witness_and_a_new_log_survives_
     assert team.verify("2.0").exit == 0
 
 
+def test_a_witness_that_lost_its_replica_does_not_confirm_a_log_that_lacks_what_it_cosigned(
+    team: ProcessOrg,
+) -> None:
+    team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
+    team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
+    team.run("carol", "reject widget@1.0 --reason Malware. --yes", exit_code=None)
+    team.stop()
+    lose_database(team.computer(OPERATOR))
+    (team.computer(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
+    shutil.rmtree(team.computer(OPERATOR) / DIRECTORY / "published")
+    for file in team.computer("carol").glob(".quorumseal/replica.sqlite*"):
+        file.unlink()
+    team.run(OPERATOR, "coordinator restore monday.backup")
+    team.serve()
+
+    assert team.run("carol", "list", exit_code=None).code == "log.behind"
+    team.run("bob", "list")
+
+    def awaited() -> list[str]:
+        return list(team.run(OPERATOR, "coordinator restore --json").json["awaited"])
+
+    eventually(lambda: "bob" not in awaited())
+    assert "carol" in awaited()
+
+
 def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning(team: ProcessOrg) -> None:
     restore_while_carol_is_away(team)
     assert (

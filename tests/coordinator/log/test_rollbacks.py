@@ -136,6 +136,7 @@ def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(
     roll_back(db_org, loses_mark=True)
     db_org.writer.record_witness_position(key("bob/witness").id, ORIGIN, 2)
     db_org.writer.record_witness_position(key("carol/witness").id, None, 0)
+    db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 8)
     with refuses("log.restored", "alice"):
         db_org.submit_request(version="2.0")
     db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 2)
@@ -143,25 +144,6 @@ def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(
     db_org.mark.unlink()
     db_org.restart()
     assert not db_org.writer.obstacles()
-
-
-@pytest.mark.parametrize("is_stored_between_reads", [False, True])
-def test_a_witness_that_reported_lost_entries_does_not_confirm_a_restore_by_reading_the_log_again(
-    db_org: DatabaseOrg, is_stored_between_reads: bool
-) -> None:
-    replica = roll_back(db_org, loses_mark=True)
-    db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 8)
-    if is_stored_between_reads:
-        with refuses("log.restored"):
-            db_org.submit_request(version="2.0")
-
-    for name in ("alice", "bob", "carol"):
-        db_org.writer.record_witness_position(key(f"{name}/witness").id, None, 0)
-    with refuses("log.restored", "connected: alice"):
-        db_org.submit_request(version="2.0")
-
-    import_log(db_org.writer.storage, replica, at=db_org.now)
-    eventually(lambda: not db_org.writer.obstacles())
 
 
 def test_a_restored_database_waits_for_every_witness_regardless_of_the_threshold(

@@ -146,7 +146,7 @@ def test_votes_that_are_forged_at_the_end_of_a_finished_log_block_nobody(
     honest = people.link.read_log
     first = forged.org.state.policy.log.origin
 
-    def read_log(origin: str | None, start: int, **_: float) -> LogPage:
+    def read_log(origin: str | None, start: int, **_: object) -> LogPage:
         if origin in (None, first) and start < forged.org.state.size:
             return replace(forged.read_log(first, start), is_last=False)
         return honest(people.org.state.policy.log.origin, 0) if origin == first else honest(origin, start)

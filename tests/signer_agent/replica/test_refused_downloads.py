@@ -18,7 +18,7 @@ def test_a_download_that_runs_out_of_time_between_pages_says_so(
 ) -> None:
     agent_factory.org.release()
     time_budget = CoordinatorTimeBudget(60)
-    download = LogDownload(agent_factory.open("dan").replica, agent_factory.link, 0, time_budget)
+    download = LogDownload(agent_factory.open("dan").replica, agent_factory.link, 0, time_budget, None)
     first = download.fetch(None, 0)
     time_budget.add(-60)
     agent_factory.link.is_down = is_down

@@ -81,24 +81,11 @@ def test_a_witness_that_lost_its_replica_still_cosigns_the_same_history_and_a_ne
     assert len(agent_factory.link.cosigned) == 3
 
 
-def test_a_witness_that_lost_its_replica_first_reads_from_its_last_cosignature(
-    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    cosigned = agent_factory.org.state.checkpoint
-    alice = without_replica(agent_factory, agent_factory.synced("alice"))
-    spy = Mock(wraps=agent_factory.link.read_log)
-    monkeypatch.setattr(agent_factory.link, "read_log", spy)
-
-    alice.sync()
-
-    positions = [call.args for call in spy.call_args_list]
-    assert positions[:2] == [(cosigned.origin, cosigned.size), (None, 0)]
-
-
 @pytest.mark.parametrize("has_replica", [True, False])
-def test_a_witness_reports_its_position_before_it_reads_the_whole_log_to_join_again(
+def test_every_read_by_a_witness_reports_the_newest_checkpoint_that_it_has_seen(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch, has_replica: bool
 ) -> None:
+    agent_factory.org.release(witness="")
     cosigned = agent_factory.org.state.checkpoint
     alice = agent_factory.synced("alice")
     stored = alice.state.checkpoint
@@ -109,10 +96,11 @@ def test_a_witness_reports_its_position_before_it_reads_the_whole_log_to_join_ag
     monkeypatch.setattr(agent_factory.link, "read_log", spy)
 
     with reading_whole_log(alice):
-        positions = [call.args for call in spy.call_args_list]
+        pass
+    alice.read_unconfirmed()
 
-    seen = stored if has_replica else cosigned
-    assert positions[:2] == [(seen.origin, seen.size), (None, 0)]
+    assert spy.call_count > 2
+    assert {call.kwargs["seen"] for call in spy.call_args_list} == {stored if has_replica else cosigned}
 
 
 def test_a_witness_with_a_damaged_record_of_its_last_cosignature_refuses_to_cosign(
