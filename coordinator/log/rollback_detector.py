@@ -20,7 +20,7 @@ memory, because the file may have been restored too.
 """
 
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from hashlib import sha256
 from pathlib import Path
 from typing import Final
@@ -42,6 +42,9 @@ from coordinator.storage.transaction import Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.terminal.formatting import names_text
+
+LogPosition = tuple[str | None, int]
+"""A log's origin and a number of its entries. A witness that has read nothing reports no origin."""
 
 _SLOT_BYTES: Final = 4096
 """The size of each of the file's two slots, which is one disk block."""
@@ -150,7 +153,7 @@ def _read_slot(slot: bytes) -> tuple[int, Checkpoint] | None:
 
 
 class RollbackDetector:
-    """Tracks evidence of a rollback. Only ``record_witness_position`` and ``error`` are thread-safe."""
+    """Tracks evidence of a rollback. Only ``record_witness_positions`` and ``error`` are thread-safe."""
 
     def __init__(self, mark: HighWaterMark) -> None:
         self.mark = mark
@@ -165,8 +168,8 @@ class RollbackDetector:
         """The database's last known location, if it was complete and synchronously replicated there."""
         self._examined_proofs: Mapping[str, bytes] = {}
         """The checkpoints that were stored as proof of lost log entries, as of the last ``examine``."""
-        self._witness_reports: dict[str, tuple[str | None, int]] = {}
-        """The origin and log size that each witness reported, by key ID, until they are stored."""
+        self._witness_reports: dict[str, Sequence[LogPosition]] = {}
+        """The positions that each witness reported, by key ID, until they are stored."""
         self._unsaved: dict[str, bytes] = {}
 
     @property
@@ -276,13 +279,14 @@ class RollbackDetector:
         self._waiting = None
         self._has_moved = False
 
-    def record_witness_position(self, key_id: str, origin: str | None, size: int) -> None:
+    def record_witness_positions(self, key_id: str, positions: Sequence[LogPosition]) -> None:
         """Record how far a witness says it has read, if the coordinator is waiting for witnesses.
 
-        The report is tied to the key instead of its owner, because the lost entries may have revoked the key.
+        The report confirms the database only if the database reaches every one of its positions.
+        It is tied to the key instead of its owner, because the lost entries may have revoked the key.
         """
         if self._waiting is not None:
-            self._witness_reports[key_id] = origin, size
+            self._witness_reports[key_id] = positions
 
     def check_checkpoint(self, transaction: Transaction, head: LogHead, note: bytes) -> None:
         """Raise an error unless the signed checkpoint in ``note`` is part of this log's history.
@@ -299,11 +303,16 @@ class RollbackDetector:
     def _store_witness_reports(self, transaction: Transaction, head: LogHead | None) -> None:
         """Store how far each witness had read, so that standbys and ``restore`` know who has reported."""
         while self._witness_reports and head is not None:
-            key_id, (origin, size) = self._witness_reports.popitem()
-            log = head.find_log(origin or head.log.origin)
-            knows_no_more = log is not None and (size <= log.size or log in head.finished)
+            key_id, positions = self._witness_reports.popitem()
+            knows_no_more = all(_has_entries(head, origin, size) for origin, size in positions)
             transaction.kv_put(ANSWERED, key_id, self._location.encode() if knows_no_more else None)
         transaction.flush()
+
+
+def _has_entries(head: LogHead, origin: str | None, size: int) -> bool:
+    """Return whether the database has this many entries of a log, or has replaced that log with a new one."""
+    log = head.find_log(origin or head.log.origin)
+    return log is not None and (size <= log.size or log in head.finished)
 
 
 def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:

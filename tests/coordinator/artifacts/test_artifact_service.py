@@ -436,7 +436,7 @@ def test_a_coordinator_that_may_not_sign_deletes_no_file_and_no_partial_upload(o
     assert [file.exists() for file in files] == [True, True]
 
     for name in "alice", "bob", "carol":
-        org.writer.record_witness_position(key(f"{name}/witness").id, None, 0)
+        org.writer.record_witness_positions(key(f"{name}/witness").id, (None, 0))
     org.writer.run(lambda _: None).result()
     org.artifacts.sweep()
     assert [file.exists() for file in files] == [False, False]

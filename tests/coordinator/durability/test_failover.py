@@ -129,7 +129,9 @@ def test_each_asynchronous_failover_waits_for_new_answers_from_the_witnesses(
         with refuses("log.restored", "alice"):
             replicated.submit_request(version=version)
         for name in ("alice", "bob", "carol"):
-            replicated.writer.record_witness_position(key(f"{name}/witness").id, None, replicated.state.size)
+            replicated.writer.record_witness_positions(
+                key(f"{name}/witness").id, (None, replicated.state.size)
+            )
         replicated.release(version)
 
 

@@ -57,7 +57,7 @@ def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
     with refuses("log.restored"):
         db_org.submit_request(version="2.0")
     for name in ("alice", "bob", "carol"):
-        db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, size)
+        db_org.writer.record_witness_positions(key(f"{name}/witness").id, (ORIGIN, size))
 
 
 def test_a_database_behind_the_high_water_mark_refuses_writes_until_the_entries_are_imported(
@@ -134,16 +134,29 @@ def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(
     db_org: DatabaseOrg,
 ) -> None:
     roll_back(db_org, loses_mark=True)
-    db_org.writer.record_witness_position(key("bob/witness").id, ORIGIN, 2)
-    db_org.writer.record_witness_position(key("carol/witness").id, None, 0)
-    db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 8)
+    db_org.writer.record_witness_positions(key("bob/witness").id, (ORIGIN, 2))
+    db_org.writer.record_witness_positions(key("carol/witness").id, (None, 0))
+    db_org.writer.record_witness_positions(key("alice/witness").id, (ORIGIN, 8))
     with refuses("log.restored", "alice"):
         db_org.submit_request(version="2.0")
-    db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 2)
+    db_org.writer.record_witness_positions(key("alice/witness").id, (ORIGIN, 2))
     db_org.submit_request(version="2.0")
     db_org.mark.unlink()
     db_org.restart()
     assert not db_org.writer.obstacles()
+
+
+@pytest.mark.parametrize("ahead", [(ORIGIN, 8), ("log.acme.example/2", 1)])
+def test_a_witness_confirms_a_restored_database_only_if_it_has_every_reported_position(
+    db_org: DatabaseOrg, ahead: tuple[str, int]
+) -> None:
+    roll_back(db_org, loses_mark=True)
+    db_org.writer.record_witness_positions(key("alice/witness").id, (ORIGIN, 2), ahead)
+    db_org.writer.record_witness_positions(key("bob/witness").id, ahead, (ORIGIN, 2))
+    db_org.writer.record_witness_positions(key("carol/witness").id, (None, 0), (ORIGIN, 2))
+
+    with refuses("log.restored", "connected: alice and bob"):
+        db_org.submit_request(version="2.0")
 
 
 def test_a_restored_database_waits_for_every_witness_regardless_of_the_threshold(
@@ -152,7 +165,7 @@ def test_a_restored_database_waits_for_every_witness_regardless_of_the_threshold
     db_org.change(log=witnessed_log(threshold=2))
     roll_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
-        db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
+        db_org.writer.record_witness_positions(key(f"{name}/witness").id, (ORIGIN, 2))
     with refuses("log.restored", "carol"):
         db_org.submit_request(version="2.0")
 
@@ -162,7 +175,7 @@ def test_witness_confirmations_survive_a_restart_but_not_a_second_restore(
 ) -> None:
     roll_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
-        db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
+        db_org.writer.record_witness_positions(key(f"{name}/witness").id, (ORIGIN, 2))
     with refuses("log.restored", "connected: carol"):
         db_org.submit_request(version="2.0")
     db_org.restart()
