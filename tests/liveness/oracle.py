@@ -105,8 +105,9 @@ class Oracle:
         """Return what is still wanted, apart from what has to wait for the end of a hold."""
         goals = set()
         for wish in self._open_wishes():
-            is_held = self._org.is_held(wish.version)
-            if not (is_held and wish.action.releases):
+            lifts_all_holds = self._org.active_holds(wish.version) <= wish.lifts
+            is_blocked = self._org.is_held(wish.version) and not lifts_all_holds
+            if not (is_blocked and wish.action.releases):
                 goals.add(Goal(wish.version, Need(wish.action)))
 
         for version in VERSIONS:
