@@ -131,7 +131,7 @@ def check_that_the_dashboard_needs_its_password(server: Server) -> None:
     sockets = server.run(f"nsenter --target {process} --net ss --tcp --listening --numeric")
     assert set(re.findall(r"(?:0\.0\.0\.0|\*|\[::\]):(\d+)", sockets)) == {"7443", "7444"}
     request = f"runuser -u nobody -- curl --silent --header 'Host: {HOST}'"
-    assert server.run(f"{request} --write-out '%{{http_code}}' {address}:7444/releases") == "404"
+    assert server.run(f"{request} --write-out '%{{http_code}}' {address}:7444/releases") == "Not Found404"
     server.run(
         f"{request} --unix-socket {DATA}/../../../quorumseal_dashboard/_data/socket lab/releases", exit_code=7
     )
