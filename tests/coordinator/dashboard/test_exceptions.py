@@ -14,7 +14,7 @@ from quorumseal.statements.notes import Report, RequestNotes
 from tests.auditor.exception_history import THREE_ROLES, eventful
 from tests.auditor.harness import auditable_org, check, export_for_audit, run
 from tests.coordinator.dashboard.harness import showing
-from tests.harness.documents import DAY, subject
+from tests.harness.documents import DAY, need, signer, subject
 from tests.harness.findings import SCRIPT
 from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
 from tests.harness.key_shares import with_threshold_keys
@@ -46,6 +46,11 @@ def with_every_exception() -> InMemoryOrg:
         report(org, request, "started delivered")
     org.reject(org.submit_request(version="4.3"), "carol")
     org.approve(org.submit_request(version="4.4"), "alice")
+    rebuilder = signer("rebuilder", "rebuilders", machine=True)
+    rebuilt = replace(POLICY.rules[0], quorum=(*POLICY.rules[0].quorum, need("rebuilders")))
+    org.change(rules=(rebuilt, *POLICY.rules[1:]), signers=(*signers, rebuilder))
+    org.reject(org.submit_request(version="4.6"), "rebuilder", "")
+    org.change(rules=POLICY.rules)
     org.wait(org.now.replace(day=31, hour=12) - org.now)
     org.release("4.1", "revoke")
     org.submit_request(action="break-glass", version="4.5")
@@ -55,6 +60,7 @@ def with_every_exception() -> InMemoryOrg:
     report(org, late, "started delivered")
     org.release("4.0", "revoke")
     org.release("4.3")
+    org.release("4.6")
     erased = org.decision_notes(SCRIPT, why="This text was erased.")
     org.approve(org.submit_request(version="4.4"), "alice", notes=erased)
     del org.attachments[erased["reason"]]
