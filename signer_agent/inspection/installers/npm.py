@@ -33,13 +33,13 @@ _DEPENDENCY_KEYS: Final = ("dependencies", "optionalDependencies", "peerDependen
 _KEYS_WITH_RANGES: Final = (*_DEPENDENCY_KEYS, "engines")
 _COMPARATOR: Final = (
     r"(?:[~^=]|[<>]=? ?)?(?>\d{1,9}\.\d{1,9}\.\d{1,9}(?:-[a-z\d-]++(?>(?:\.[a-z\d-]++)*))?"
-    r"|(?:\d{1,9}|[x*])(?:\.(?:\d{1,9}|[x*])){0,2})"
+    r"|\d{1,9}\.\d{1,9}(?:\.[x*])?|(?:\d{1,9}|[x*])(?:\.[x*]){0,2})"
 )
 _PLAIN_RANGE: Final = re.compile(
     rf"(?!.*\.(?:tgz|tar)|.{{200}}){_COMPARATOR}(?>(?:(?: ?\|\| ?| - | ){_COMPARATOR})*)", re.ASCII
 )
 """Matches a range such as ``^1.2.0`` or ``19.0.0-rc.1``. npm takes anything else for a tag, a URL, or a file,
-and it also takes ``1.0.0-a.tgz`` for a file."""
+including ``1.x.0`` and ``1.0.0-a.tgz``."""
 _REMOTE_SOURCE: Final = re.compile(
     r"[\w-]*|v[\d.]+|(?:npm|github|https?|git|git\+https|git\+ssh):.*", re.ASCII
 )

@@ -102,6 +102,12 @@ def test_a_dependency_after_a_carriage_return_in_a_descriptive_field_is_a_warnin
     assert warnings_of(old, new) == [(CHANGED, "PKG-INFO", "+ Summary: a\rRequires-Dist: spy")]
 
 
+@pytest.mark.parametrize("blank_line", ["\n", "\r\n"])
+def test_a_blank_first_line_that_turns_every_field_into_the_description_is_a_warning(blank_line: str) -> None:
+    old, new = (package_with(METADATA, start + "Requires-Dist: idna") for start in ("", blank_line))
+    assert warnings_of(old, new) == [(CHANGED, METADATA, "- Requires-Dist: idna")]
+
+
 def test_a_jar_keeps_its_table_if_it_also_looks_like_a_wheel() -> None:
     old, new = (jar({"w.dist-info/a": ""}, manifest) for manifest in ("", "Main-Class: spy\n"))
     assert warnings_of(old, new) == [(CHANGED, "META-INF/MANIFEST.MF", "+ Main-Class: spy")]
@@ -199,10 +205,10 @@ def test_a_file_that_an_installer_ignored_before_counts_as_new_when_it_starts_to
 @pytest.mark.parametrize(
     ("source", "is_exempt"),
     [
-        *((source, True) for source in ("^1.4.0", ">=1 <3 || 4.x", "*", "19.0.0-rc.1")),
+        *((source, True) for source in ("^1.4.0", ">=1 <3 || 4.x", "~1.2", "1.2.x", "*", "19.0.0-rc.1")),
         *((source, False) for source in ("NPM:evil@1", "FILE:evil", "GitHub:evil/pad", "evil/pad", "C:evil")),
         *((source, False) for source in (".", "..", "1.0-a.tgz", "1.0.0-a.tar.gz", "a\\evil", "latest", "")),
-        *((tag, False) for tag in ("x-spy", "1-spy", "1.2.3.4", "9" * 20)),
+        *((tag, False) for tag in ("x-spy", "1-spy", "1.2.3.4", "1.x.0", "*.0", "9" * 20)),
         ("a!b@gist.github.com:1234", False),
     ],
 )

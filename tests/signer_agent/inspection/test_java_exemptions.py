@@ -86,6 +86,7 @@ def test_any_other_change_of_a_tag_or_timestamp_in_a_pom_warns(template: str, ol
         (EXPORT, "a;version=1", "a;version=1\rClass-Path: b"),
         (EXPORT, 'a;x="\rClass-Path: b";version=1', 'a;x="\rClass-Path: b";version=2'),
         (EXPORT, "a;version=1", "a;version=" + "1" * 600),
+        ("Implementation-Version: {}\r\n", "1", "1" * 487),
         ("Export-Package: a{}", "", "\r"),
         ("Export-{}Package: a\r\n", "", "\r\n "),
         ("A: b\r\n{}Export-Package: a\r\n", "", "\r\n"),
