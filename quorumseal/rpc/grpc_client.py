@@ -78,7 +78,7 @@ class GrpcTransport:
     ) -> LogPage:
         wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
         max_wait = write_duration(wait_seconds)
-        request = wire.ReadLogRequest(origin=origin or "", start_index=start, max_wait=max_wait)
+        request = wire.ReadLogRequest(origin=origin or "", start_index=start, max_wait=max_wait, seen_size=0)
         if seen is not None:
             request.seen_origin = seen.origin
             request.seen_size = seen.size

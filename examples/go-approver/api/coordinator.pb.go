@@ -1241,11 +1241,11 @@ type ReadLogRequest struct {
 	StartIndex uint64 `protobuf:"varint,2,opt,name=start_index,json=startIndex,proto3" json:"start_index,omitempty"`
 	// How long to wait if there are no new entries. The maximum is 60 seconds.
 	MaxWait *durationpb.Duration `protobuf:"bytes,3,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
-	// The origin of the newest checkpoint that the caller has seen. A witness must set it if it reads entries
-	// again, because a restored coordinator otherwise takes `start_index` as all that the witness knows.
+	// The origin of the newest checkpoint that the caller has seen.
 	SeenOrigin string `protobuf:"bytes,4,opt,name=seen_origin,json=seenOrigin,proto3" json:"seen_origin,omitempty"`
-	// The size of that checkpoint.
-	SeenSize      uint64 `protobuf:"varint,5,opt,name=seen_size,json=seenSize,proto3" json:"seen_size,omitempty"`
+	// The size of that checkpoint, or 0 if there is none. Only a witness that sets this field can confirm that
+	// a restored database is complete.
+	SeenSize      *uint64 `protobuf:"varint,5,opt,name=seen_size,json=seenSize,proto3,oneof" json:"seen_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1309,8 +1309,8 @@ func (x *ReadLogRequest) GetSeenOrigin() string {
 }
 
 func (x *ReadLogRequest) GetSeenSize() uint64 {
-	if x != nil {
-		return x.SeenSize
+	if x != nil && x.SeenSize != nil {
+		return *x.SeenSize
 	}
 	return 0
 }
@@ -3899,15 +3899,17 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x13published_locations\x18\x04 \x03(\tR\x12publishedLocations\x12%\n" +
 	"\x0eraw_signatures\x18\x05 \x01(\fR\rrawSignatures\x12(\n" +
 	"\rsigning_delay\x18\x06 \x01(\tH\x00R\fsigningDelay\x88\x01\x01B\x10\n" +
-	"\x0e_signing_delay\"\xbd\x01\n" +
+	"\x0e_signing_delay\"\xd0\x01\n" +
 	"\x0eReadLogRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1f\n" +
 	"\vstart_index\x18\x02 \x01(\x04R\n" +
 	"startIndex\x124\n" +
 	"\bmax_wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x12\x1f\n" +
 	"\vseen_origin\x18\x04 \x01(\tR\n" +
-	"seenOrigin\x12\x1b\n" +
-	"\tseen_size\x18\x05 \x01(\x04R\bseenSize\"\xe7\x01\n" +
+	"seenOrigin\x12 \n" +
+	"\tseen_size\x18\x05 \x01(\x04H\x00R\bseenSize\x88\x01\x01B\f\n" +
+	"\n" +
+	"_seen_size\"\xe7\x01\n" +
 	"\x0fReadLogResponse\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1f\n" +
 	"\vstart_index\x18\x02 \x01(\x04R\n" +
@@ -4295,6 +4297,7 @@ func file_quorumseal_api_v1_coordinator_proto_init() {
 		return
 	}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[19].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[20].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[48].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[49].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[51].OneofWrappers = []any{}

@@ -730,11 +730,11 @@ class ReadLogRequest(_message.Message):
     start_index: _builtins.int
     """The number of entries of that log that the caller already has."""
     seen_origin: _builtins.str
-    """The origin of the newest checkpoint that the caller has seen. A witness must set it if it reads entries
-    again, because a restored coordinator otherwise takes `start_index` as all that the witness knows.
-    """
+    """The origin of the newest checkpoint that the caller has seen."""
     seen_size: _builtins.int
-    """The size of that checkpoint."""
+    """The size of that checkpoint, or 0 if there is none. Only a witness that sets this field can confirm that
+    a restored database is complete.
+    """
     @_builtins.property
     def max_wait(self) -> _duration_pb2.Duration:
         """How long to wait if there are no new entries. The maximum is 60 seconds."""
@@ -746,13 +746,15 @@ class ReadLogRequest(_message.Message):
         start_index: _builtins.int = ...,
         max_wait: _duration_pb2.Duration | None = ...,
         seen_origin: _builtins.str = ...,
-        seen_size: _builtins.int = ...,
+        seen_size: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_seen_size", b"_seen_size", "max_wait", b"max_wait", "seen_size", b"seen_size"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait", "origin", b"origin", "seen_origin", b"seen_origin", "seen_size", b"seen_size", "start_index", b"start_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_seen_size", b"_seen_size", "max_wait", b"max_wait", "origin", b"origin", "seen_origin", b"seen_origin", "seen_size", b"seen_size", "start_index", b"start_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__seen_size: _TypeAlias = _typing.Literal["seen_size"]  # noqa: Y015
+    _WhichOneofArgType__seen_size: _TypeAlias = _typing.Literal["_seen_size", b"_seen_size"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__seen_size) -> _WhichOneofReturnType__seen_size | None: ...
 
 Global___ReadLogRequest: _TypeAlias = ReadLogRequest  # noqa: Y015
 
