@@ -9,7 +9,7 @@ import pytest
 from coordinator.log.backup import write_backup
 from coordinator.log.log_import import import_log
 from coordinator.log.recovery import DATABASE, rebuild_database
-from coordinator.log.rollback_detector import DISCARDED_KIND, find_rollback
+from coordinator.log.rollback_detector import DISCARDED_KIND, RECOVERY_KIND, allow_recovery, find_rollback
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
@@ -24,6 +24,7 @@ from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 pytestmark = pytest.mark.slow
 
 ORIGIN = "log.acme.example/1"
+NEXT_ORIGIN = "log.acme.example/2"
 
 
 def roll_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
@@ -51,6 +52,18 @@ def restore(db_org: DatabaseOrg, backup: Path) -> None:
     with closing(Storage(db_org.database, "acme")) as storage, storage.writing() as transaction:
         for name in transaction.kv_items(DISCARDED_KIND):
             transaction.kv_put(DISCARDED_KIND, name, None)
+
+
+def prove_split_view(db_org: DatabaseOrg) -> None:
+    other_history = sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))
+    with refuses("log.rolled_back", "two histories"):
+        db_org.writer.cosign(other_history).result(MAX_WAIT_SECONDS)
+
+
+def propose_recovery(db_org: DatabaseOrg, origin: str = NEXT_ORIGIN) -> None:
+    """Record what ``restore --new-log`` records when the operator proposes a log with this origin."""
+    with db_org.writer.storage.writing() as transaction:
+        allow_recovery(transaction, origin)
 
 
 def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
@@ -106,13 +119,11 @@ def test_an_old_or_forged_checkpoint_does_not_trigger_rollback_detection(db_org:
 
 
 def test_a_split_view_stops_writes_until_a_new_log_starts(db_org: DatabaseOrg) -> None:
-    with refuses("log.rolled_back", "two histories"):
-        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result(
-            MAX_WAIT_SECONDS
-        )
+    prove_split_view(db_org)
     with refuses("log.rolled_back"):
         db_org.submit_request()
-    db_org.change(log=witnessed_log(origin="log.acme.example/2"))
+    propose_recovery(db_org)
+    db_org.change(log=witnessed_log(origin=NEXT_ORIGIN))
     assert not db_org.writer.obstacles()
     db_org.release()
 
@@ -120,14 +131,65 @@ def test_a_split_view_stops_writes_until_a_new_log_starts(db_org: DatabaseOrg) -
 def test_a_log_that_is_missing_after_a_restore_cannot_be_started_a_second_time(
     db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
-    proposal = db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
+    proposal = db_org.propose(log=witnessed_log(origin=NEXT_ORIGIN))
     write_backup(db_org.database, tmp_path / "backup", "acme")
     db_org.adopt(proposal)
     db_org.stop()
     restore(db_org, tmp_path / "backup")
     db_org.restart()
+    propose_recovery(db_org)
     with refuses("log.rolled_back", "does not contain the log"):
         db_org.adopt(proposal)
+
+
+@pytest.mark.parametrize(("loses_mark", "code"), [(True, "log.restored"), (False, "log.rolled_back")])
+def test_a_new_log_that_was_signed_before_a_loss_cannot_start_after_it(
+    db_org: DatabaseOrg, loses_mark: bool, code: str
+) -> None:
+    proposal = db_org.propose(log=witnessed_log(origin=NEXT_ORIGIN))
+    roll_back(db_org, loses_mark=loses_mark)
+
+    with refuses(code):
+        db_org.adopt(proposal)
+    assert db_org.head.log.origin == ORIGIN
+
+
+def test_only_the_operators_last_proposal_can_start_a_new_log_after_a_loss(db_org: DatabaseOrg) -> None:
+    prove_split_view(db_org)
+    propose_recovery(db_org)
+    propose_recovery(db_org, "log.acme.example/3")
+
+    with refuses("log.rolled_back"):
+        db_org.change(log=witnessed_log(origin=NEXT_ORIGIN))
+    db_org.change(log=witnessed_log(origin="log.acme.example/3"))
+    assert not db_org.writer.obstacles()
+
+
+def test_a_recovery_that_was_proposed_for_another_copy_of_the_database_cannot_start(
+    db_org: DatabaseOrg,
+) -> None:
+    prove_split_view(db_org)
+    with db_org.writer.storage.writing() as transaction:
+        transaction.kv_put(RECOVERY_KIND, "the location before a failover", NEXT_ORIGIN.encode())
+
+    with refuses("log.rolled_back"):
+        db_org.change(log=witnessed_log(origin=NEXT_ORIGIN))
+
+
+def test_a_restore_forgets_the_recovery_that_was_proposed_before_it(
+    db_org: DatabaseOrg, tmp_path: Path
+) -> None:
+    """A later copy of an SQLite database can get the same inode, and so the same location."""
+    propose_recovery(db_org)
+    write_backup(db_org.database, tmp_path / "backup", "acme")
+    db_org.stop()
+
+    with closing(Storage(db_org.database, "acme")) as storage:
+        eventually(lambda: not storage.coordinators())
+    rebuild_database(db_org.database, "acme", [tmp_path / "backup"], at=db_org.now)
+
+    with closing(Storage(db_org.database, "acme")) as storage, storage.reading() as transaction:
+        assert not transaction.kv_items(RECOVERY_KIND)
 
 
 def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(
@@ -146,7 +208,7 @@ def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(
     assert not db_org.writer.obstacles()
 
 
-@pytest.mark.parametrize("ahead", [(ORIGIN, 8), ("log.acme.example/2", 1)])
+@pytest.mark.parametrize("ahead", [(ORIGIN, 8), (NEXT_ORIGIN, 1)])
 def test_a_witness_confirms_a_restored_database_only_if_it_has_every_reported_position(
     db_org: DatabaseOrg, ahead: tuple[str, int]
 ) -> None:
