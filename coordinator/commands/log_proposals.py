@@ -7,7 +7,6 @@ from pathlib import Path
 
 from coordinator.log.head import load_head
 from coordinator.log.recovery import read_marks
-from coordinator.log.rollback_detector import allow_recovery
 from coordinator.membership.operator_changes import put_drafted
 from coordinator.membership.store import StoredProposal, load_membership, remove
 from coordinator.server.settings import CoordinatorSettings
@@ -56,9 +55,7 @@ def propose_log(storage: Storage, key: Key, *, origin: str) -> Proposal:
         discarded, blocked = read_marks(transaction, head.state)
 
         is_new_log = origin != head.state.policy.log.origin
-        if is_new_log:
-            allow_recovery(transaction, origin)
-            # The old coordinator may have planted a rival proposal.
+        if is_new_log:  # The old coordinator may have planted a rival proposal.
             for name in load_membership(transaction).proposals:
                 remove(transaction, StoredProposal, name)
 

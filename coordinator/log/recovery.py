@@ -42,7 +42,7 @@ from coordinator.log.backup import (
 )
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import import_log, read_database, read_entries
-from coordinator.log.rollback_detector import DISCARDED_KIND, EVIDENCE_KINDS, RECOVERY_KIND, copy_evidence
+from coordinator.log.rollback_detector import DISCARDED_KIND, EVIDENCE_KINDS, copy_evidence
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
@@ -242,8 +242,7 @@ def _copy_unlogged_data(
 
     if intact is not None:
         _copy_evidence(intact, target)
-        omitted = {DISCARDED_KIND, RECOVERY_KIND, *EVIDENCE_KINDS}
-        copy_key_values(intact.engines, target.engines, omitted=omitted)
+        copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND, *EVIDENCE_KINDS})
 
 
 def _copy_evidence(source: Storage, target: Storage) -> None:

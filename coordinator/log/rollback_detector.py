@@ -7,10 +7,6 @@ reveal a possible rollback: the high-water mark is ahead of the database; a memb
 the log key signed but the database does not contain; or the database's location has changed. In the last
 case, the coordinator waits until the witnesses have reported how far they had read.
 
-The policy administrators can accept a loss by starting a new log. Their signatures must be newer than the
-loss, because a rollback makes an old proposal valid again. While appending is forbidden, the only log that
-can start is therefore the one that the operator last proposed with ``restore`` for this copy of the database.
-
 Both a failover to a synchronous replica and a point-in-time recovery change the location. Only a process that
 was running before the change can distinguish them, because it remembers in memory how far the log had
 reached. Such a process skips the wait for witnesses if all of the following are true:
@@ -56,8 +52,6 @@ MISSING_STATUS_KIND: Final = "published status file that the log lacked"
 """The key-value kind that ``restore`` writes to stop all coordinators when a published status is ahead."""
 DISCARDED_KIND: Final = "discarded"
 """The key-value kind that maps each discarded version or key ID to the origin of the kept log."""
-RECOVERY_KIND: Final = "new log that the operator proposed"
-"""The key-value kind that maps a location of the database to the origin that was last proposed there."""
 _PRESENTED_KIND: Final = "checkpoint that the log lacked"
 _OBSERVED_KIND: Final = "checkpoint that a coordinator had seen"
 EVIDENCE_KINDS: Final = (MISSING_STATUS_KIND, _PRESENTED_KIND, _OBSERVED_KIND)
@@ -266,20 +260,18 @@ class RollbackDetector:
         """Clear the checkpoints that were just saved. Call this after the transaction commits."""
         self._unsaved.clear()
 
-    def find_reason_not_to_begin(self, transaction: Transaction, origin: str) -> UserFacingError | None:
-        """Return the error that forbids starting a new log with this origin, or None if that is allowed.
+    def find_reason_not_to_begin(self, origin: str) -> UserFacingError | None:
+        """Return the error that forbids a recovery's new log with this origin, or None if it may start.
 
-        The log that the operator proposed can start even if the previous log has lost entries, but only once.
-        If the lost entries were already published in a status file, the operator must first accept that loss.
+        The policy administrators can start a new log even if the previous log has lost entries, but not with
+        an origin that was already used. If the lost entries were already published in a status file, the
+        operator must first accept that loss.
         """
         if self._behind_status is not None:
             return self._behind_status
-
-        is_recovery = transaction.kv_get(RECOVERY_KIND, self._location) == origin.encode()
-        was_used = any(checkpoint.origin == origin for checkpoint in self._known_checkpoints())
-        if is_recovery and not was_used:
-            return None
-        return self.error
+        if any(checkpoint.origin == origin for checkpoint in self._known_checkpoints()):
+            return self._lost
+        return None
 
     def reset_for_new_log(self) -> None:
         """Reset the detector after a new log has started, because the old log's losses no longer matter."""
@@ -349,11 +341,6 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
 def excuse_witness(transaction: Transaction, name: str) -> None:
     """Stop waiting for this witness to report how far it had read, until the next restore."""
     transaction.kv_put(EXCUSED, name, read_location(transaction.connection).encode())
-
-
-def allow_recovery(transaction: Transaction, origin: str) -> None:
-    """Let the log with this origin start even if this copy of the database has lost entries."""
-    transaction.kv_put(RECOVERY_KIND, read_location(transaction.connection), origin.encode())
 
 
 def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:

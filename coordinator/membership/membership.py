@@ -93,9 +93,10 @@ def take_proposal(sent: Proposal, keys: LogKeys, account: str, batch: Batch) -> 
     size = len(canonical_json(replace(sent, inherited=()).to_json()))
     require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
 
-    if sent.policy.log.key != state.policy.log.key:
+    is_new_log = sent.policy.log.origin != state.policy.log.origin
+    if is_new_log or sent.policy.log.key != state.policy.log.key:
         require(_holds_key(keys, sent), "proposal.log_key")
-    if sent.policy.log.origin != state.policy.log.origin:  # A thief could copy a recovery without its marks.
+    if is_new_log:  # A thief could copy a recovery without its marks.
         versions, blocks = read_marks(transaction, state)
         require(versions <= discarded_of(sent.policy), "proposal.incomplete")
         require(blocks <= blocks_of(sent.policy), "proposal.incomplete")

@@ -37,8 +37,11 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
 
 
 def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
-    """Return whether a pending proposal would start a new log with one of this coordinator's keys."""
+    """Return whether the log key was replaced, and a pending proposal would start a log with the new key."""
     log_keys = settings.public_log_keys()
+    if state.policy.log.key in log_keys:
+        return False
+
     pending = read_pending(transaction, state, at=datetime.now(UTC))
     logs = (proposal.policy.log for proposal in pending.proposals)
     return any(log.origin != state.policy.log.origin and log.key in log_keys for log in logs)

@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from coordinator.log.rollback_detector import HighWaterMark
 from coordinator.server.coordinator import running
+from coordinator.server.settings import change_setting
 from tests.docs.guide import DOCS
 from tests.harness.database_org import refuses
 from tests.harness.in_memory_org import InMemoryOrg
@@ -124,6 +126,22 @@ def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_ma
     assert "high-water mark" in refused.text
     assert "--new-log" in refused.text
     assert "must be submitted again" in run_operator_command("coordinator restore --new-log --no-status").text
+
+
+def test_a_new_log_replaces_the_log_key_and_the_old_key_brings_back_the_rollback_checks() -> None:
+    org = set_up_with_log()
+    run_operator_command("coordinator backup before")
+    org.release("2.0")
+    HighWaterMark(settings().high_water_mark).raise_to(org.state.checkpoint)
+    (old_key,) = settings().log_key
+
+    run_operator_command("coordinator restore before --new-log --no-status")
+    (new_key,) = settings().log_key
+    assert new_key != old_key
+    run_operator_command("coordinator restore")
+
+    change_setting(settings().directory, "log_key", [old_key, new_key])
+    assert run_operator_command("coordinator restore", exit_code=3).code == "log.rolled_back"
 
 
 def test_skipping_a_witness_applies_to_one_restore_only() -> None:

@@ -9,9 +9,10 @@ import pytest
 from coordinator.log.backup import write_backup
 from coordinator.log.log_import import import_log
 from coordinator.log.recovery import DATABASE, rebuild_database
-from coordinator.log.rollback_detector import DISCARDED_KIND, RECOVERY_KIND, allow_recovery, find_rollback
+from coordinator.log.rollback_detector import DISCARDED_KIND, find_rollback
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
+from quorumseal.kernel.policy import LogConfig
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.replay import index_keys
 from quorumseal.rpc.transport import LogPage
@@ -25,6 +26,8 @@ pytestmark = pytest.mark.slow
 
 ORIGIN = "log.acme.example/1"
 NEXT_ORIGIN = "log.acme.example/2"
+RETIRING_LOG = witnessed_log(origin=NEXT_ORIGIN)
+RECOVERED_LOG = witnessed_log(origin=NEXT_ORIGIN, by="next log")
 
 
 def roll_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
@@ -60,10 +63,11 @@ def prove_split_view(db_org: DatabaseOrg) -> None:
         db_org.writer.cosign(other_history).result(MAX_WAIT_SECONDS)
 
 
-def propose_recovery(db_org: DatabaseOrg, origin: str = NEXT_ORIGIN) -> None:
-    """Record what ``restore --new-log`` records when the operator proposes a log with this origin."""
-    with db_org.writer.storage.writing() as transaction:
-        allow_recovery(transaction, origin)
+def replace_log_key(db_org: DatabaseOrg) -> None:
+    """Restart the coordinator with only a new key, as after ``restore --new-log``."""
+    db_org.keys = ["next log"]
+    db_org.log_key = "next log"
+    db_org.restart()
 
 
 def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
@@ -122,8 +126,8 @@ def test_a_split_view_stops_writes_until_a_new_log_starts(db_org: DatabaseOrg) -
     prove_split_view(db_org)
     with refuses("log.rolled_back"):
         db_org.submit_request()
-    propose_recovery(db_org)
-    db_org.change(log=witnessed_log(origin=NEXT_ORIGIN))
+    replace_log_key(db_org)
+    db_org.change(log=RECOVERED_LOG)
     assert not db_org.writer.obstacles()
     db_org.release()
 
@@ -131,22 +135,24 @@ def test_a_split_view_stops_writes_until_a_new_log_starts(db_org: DatabaseOrg) -
 def test_a_log_that_is_missing_after_a_restore_cannot_be_started_a_second_time(
     db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
-    proposal = db_org.propose(log=witnessed_log(origin=NEXT_ORIGIN))
+    proposal = db_org.propose(log=RECOVERED_LOG)
     write_backup(db_org.database, tmp_path / "backup", "acme")
+    replace_log_key(db_org)
     db_org.adopt(proposal)
     db_org.stop()
     restore(db_org, tmp_path / "backup")
     db_org.restart()
-    propose_recovery(db_org)
     with refuses("log.rolled_back", "does not contain the log"):
         db_org.adopt(proposal)
 
 
 @pytest.mark.parametrize(("loses_mark", "code"), [(True, "log.restored"), (False, "log.rolled_back")])
-def test_a_new_log_that_was_signed_before_a_loss_cannot_start_after_it(
-    db_org: DatabaseOrg, loses_mark: bool, code: str
+@pytest.mark.parametrize("log", [RETIRING_LOG, RECOVERED_LOG], ids=["retirement", "abandoned recovery"])
+def test_no_new_log_overrides_a_loss_while_the_coordinator_has_the_old_log_key(
+    db_org: DatabaseOrg, log: LogConfig, loses_mark: bool, code: str
 ) -> None:
-    proposal = db_org.propose(log=witnessed_log(origin=NEXT_ORIGIN))
+    db_org.keys.append("next log")
+    proposal = db_org.propose(log=log)
     roll_back(db_org, loses_mark=loses_mark)
 
     with refuses(code):
@@ -154,42 +160,14 @@ def test_a_new_log_that_was_signed_before_a_loss_cannot_start_after_it(
     assert db_org.head.log.origin == ORIGIN
 
 
-def test_only_the_operators_last_proposal_can_start_a_new_log_after_a_loss(db_org: DatabaseOrg) -> None:
-    prove_split_view(db_org)
-    propose_recovery(db_org)
-    propose_recovery(db_org, "log.acme.example/3")
+def test_a_proposal_from_before_a_recovery_cannot_start_in_its_place(db_org: DatabaseOrg) -> None:
+    proposal = db_org.propose(log=RETIRING_LOG)
+    roll_back(db_org)
+    replace_log_key(db_org)
 
-    with refuses("log.rolled_back"):
-        db_org.change(log=witnessed_log(origin=NEXT_ORIGIN))
-    db_org.change(log=witnessed_log(origin="log.acme.example/3"))
-    assert not db_org.writer.obstacles()
-
-
-def test_a_recovery_that_was_proposed_for_another_copy_of_the_database_cannot_start(
-    db_org: DatabaseOrg,
-) -> None:
-    prove_split_view(db_org)
-    with db_org.writer.storage.writing() as transaction:
-        transaction.kv_put(RECOVERY_KIND, "the location before a failover", NEXT_ORIGIN.encode())
-
-    with refuses("log.rolled_back"):
-        db_org.change(log=witnessed_log(origin=NEXT_ORIGIN))
-
-
-def test_a_restore_forgets_the_recovery_that_was_proposed_before_it(
-    db_org: DatabaseOrg, tmp_path: Path
-) -> None:
-    """A later copy of an SQLite database can get the same inode, and so the same location."""
-    propose_recovery(db_org)
-    write_backup(db_org.database, tmp_path / "backup", "acme")
-    db_org.stop()
-
-    with closing(Storage(db_org.database, "acme")) as storage:
-        eventually(lambda: not storage.coordinators())
-    rebuild_database(db_org.database, "acme", [tmp_path / "backup"], at=db_org.now)
-
-    with closing(Storage(db_org.database, "acme")) as storage, storage.reading() as transaction:
-        assert not transaction.kv_items(RECOVERY_KIND)
+    with refuses("coordinator.log_key"):
+        db_org.adopt(proposal)
+    assert db_org.head.log.origin == ORIGIN
 
 
 def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(

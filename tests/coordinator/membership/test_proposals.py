@@ -16,6 +16,7 @@ from coordinator.membership.membership import (
 )
 from coordinator.membership.operator_changes import put_drafted, store_bootstrap_config
 from coordinator.membership.store import StoredProposal, load_membership, put
+from coordinator.writer.batch import LogKeys
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, Outcome, heads_of, read_body, read_entry
@@ -106,6 +107,17 @@ def test_a_proposal_needs_a_current_administrators_signature_and_an_available_lo
         assert error_of(transport.put_proposal, proposal).code_and_cause == "proposal.unsigned no_signature"
     elsewhere = grpc_org.propose(log=witnessed_log(by="mallory"))
     assert error_of(transport.put_proposal, elsewhere).code == "proposal.log_key"
+    assert kept(transport) == []
+
+
+def test_a_new_log_that_keeps_the_log_key_is_not_stored_once_that_key_is_replaced(
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    transport = grpc_org.link("dan")
+    retirement = grpc_org.propose(log=witnessed_log(origin="acme/2"))
+    monkeypatch.setattr(grpc_org.writer, "keys", LogKeys(lambda: [secret("log/2")]))
+
+    assert error_of(transport.put_proposal, retirement).code == "proposal.log_key"
     assert kept(transport) == []
 
 
