@@ -144,6 +144,17 @@ def test_a_new_log_replaces_the_log_key_and_the_old_key_brings_back_the_rollback
     assert run_operator_command("coordinator restore", exit_code=3).code == "log.rolled_back"
 
 
+def test_a_witness_cannot_be_skipped_after_a_proposal_for_a_new_log_has_replaced_the_log_key() -> None:
+    set_up_with_log()
+    run_operator_command("coordinator backup first")
+    run_operator_command("coordinator restore first --new-log --no-status")
+
+    refused = run_operator_command("coordinator restore --no-status --without carol", exit_code=3)
+
+    assert refused.code == "coordinator.log_key"
+    assert "carol" in run_operator_command("coordinator restore --json").json["awaited"]
+
+
 def test_skipping_a_witness_applies_to_one_restore_only() -> None:
     set_up_with_log()
     run_operator_command("coordinator backup first")
