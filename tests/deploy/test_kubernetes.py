@@ -156,6 +156,7 @@ def back_up_twice(acme: HelmRelease) -> None:
     for _ in range(2):
         script = read_commands("backup.md", "1. The operator backs up")
         assert "Backed up" in acme.run(f"{script} --data-dir ~/acme")
+        time.sleep(1)  # A backup is named after the second in which it was made.
     assert len(acme.run("ls backups").split()) == 2
     acme.run("cp -a ~/acme ~/saved-acme")
 
