@@ -6,11 +6,15 @@ propose them. Every administrator therefore gets a *reply* from the owner of the
 name and the fingerprint of one new key. All keys in an enrollment have signed it, so that fingerprint covers
 the other keys. A reply never confirms the keys of another name, and no screen shows the expected fingerprint,
 because an administrator could copy it from there instead of asking the owner.
+
+A rotation needs no reply, because the owner's earlier key vouches for it. A person's new keys are confirmed
+together, by one such enrollment or else by replies. If the two could be mixed, a thief could add a key for
+which a stolen key vouches, and the owner's genuine reply would seem to confirm that key too.
 """
 
 import re
 from collections.abc import Collection, Mapping, Sequence, Set
-from typing import cast
+from typing import Final, cast
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.signers import Key
@@ -23,6 +27,17 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.statements.policy_settings import unblocks_of
+
+_UNCONFIRMED_KINDS: Final = {
+    "key_added": "keys_unconfirmed",
+    "passkey_added": "passkey_unconfirmed",
+    "second_key_added": "keys_unconfirmed",
+    "second_key_removed": "second_key_unconfirmed",
+    "second_key_replaced": "second_key_unconfirmed",
+    "root_key_added": "offline_key_unconfirmed",
+    "everyday_key_in_root": "root_key_unconfirmed",
+}
+"""The kinds of change that show a new fingerprint, each with the kind that says the same without it."""
 
 
 class Reply(Frozen, kw_only=False):
@@ -87,14 +102,14 @@ def find_unconfirmed_keys(
     enrollments: Sequence[Enrollment],
     replies: Collection[Reply],
     *,
-    lost: Set[str] = frozenset(),
+    must_reply: Set[str] = frozenset(),
 ) -> dict[str, set[Key]]:
-    """Return, by name, the new keys for which neither a reply nor a valid key of the same signer vouches.
+    """Return, by name, the new keys that no reply covers, unless an earlier key vouches for all of them.
 
     A reply confirms exactly the keys that it covers. An enrollment confirms nothing if it is by invitation or
     has a retired key, because the coordinator could replay an old one. Each key counts only for the purpose
     that its owner gave it. ``enrollments`` must have verified signatures. The old keys of the signers in
-    ``lost`` vouch for nothing, because a thief may have them.
+    ``must_reply`` vouch for nothing.
     """
     old = keyring_of(state.policy)
     new = keyring_of(proposal.policy)
@@ -103,17 +118,22 @@ def find_unconfirmed_keys(
     offline = new_offline_keys(proposal.root or state.root, proposal.policy, state)
     offline_owners = {owner for owner, _ in offline}
 
+    # Offline keys are never enrolled, so only a reply can confirm them.
+    vouched_for = set()
+    for enrollment in enrollments:
+        name = enrollment.name
+        if name in must_reply or name in offline_owners:
+            continue
+
+        valid = {key for key in old.keys_of(name) if key.id not in suspect}
+        has_all_keys = _added_keys(name, old, new) <= _listed_as_enrolled(enrollment, new)
+        if has_all_keys and _can_confirm(enrollment, valid, old, history):
+            vouched_for.add(name)
+
     unconfirmed = {}
-    for name in sorted(new.signing.keys() | offline_owners):
+    for name in sorted((new.signing.keys() | offline_owners) - vouched_for):
         missing = _added_keys(name, old, new)
         missing -= confirmed_among(name, new.signing.get(name, ()), new.agents.get(name), replies)
-
-        valid = {key for key in old.keys_of(name) if key.id not in suspect and name not in lost}
-        for enrollment in enrollments:
-            if enrollment.name == name and _can_confirm(enrollment, valid, old, history):
-                missing -= _listed_as_enrolled(enrollment, new)
-
-        # Offline keys are never enrolled, so only a reply can confirm them.
         for owner, key in offline:
             if owner == name and not _has_replied(name, fingerprint(key), replies):
                 missing.add(key)
@@ -176,11 +196,14 @@ def check_all_confirmed(unconfirmed: Collection[str], replies: Collection[Reply]
 
 
 def hide_keys(review: ProposalReview, unconfirmed: Mapping[str, Set[Key]]) -> ProposalReview:
-    """Return a review that neither shows the unconfirmed keys, nor asks the signer to compare them."""
+    """Return a review that neither shows the unconfirmed keys, nor asks the signer to compare them.
+
+    A removal is never rewritten, even if the proposal gives the same key to someone else.
+    """
     hidden = [key for keys in unconfirmed.values() for key in keys]
     differences: list[PolicyChange] = []
     for difference in review.differences:
-        if difference.facts.get("key") not in hidden:
+        if difference.kind not in _UNCONFIRMED_KINDS or difference.facts["key"] not in hidden:
             differences.append(difference)
             continue
         redacted = _without_fingerprint(difference)
@@ -200,10 +223,9 @@ def hide_keys(review: ProposalReview, unconfirmed: Mapping[str, Set[Key]]) -> Pr
 
 
 def _without_fingerprint(difference: PolicyChange) -> PolicyChange:
-    if difference.kind == "passkey_added":
-        return change("passkey_unconfirmed", difference.about, key=difference.facts["key"], weakens=True)
-    if difference.kind == "root_key_added":
-        return change("offline_key_unconfirmed", "root", name=difference.facts["name"], weakens=True)
-    if difference.kind == "everyday_key_in_root":
-        return change("root_key_unconfirmed", "root", name=difference.facts["name"], weakens=True)
-    return change("keys_unconfirmed", difference.about, weakens=True)
+    kind = _UNCONFIRMED_KINDS[difference.kind]
+    if difference.kind == "passkey_added":  # The text names the page at which the passkey is registered.
+        return replace(difference, kind=kind)
+
+    owner = difference.facts.get("name", difference.about)
+    return change(kind, difference.about, name=owner, weakens=True)

@@ -131,7 +131,7 @@ def confirm_new_keys(
     replies = set(options.confirmed)
     local_replies = own_replies(agent)
     find_missing = partial(
-        find_unconfirmed_keys, proposal, state, agent.history, enrollments, lost=options.new_keys_for
+        find_unconfirmed_keys, proposal, state, agent.history, enrollments, must_reply=options.must_reply
     )
     unconfirmed = find_missing(local_replies)
     offline = new_offline_keys(proposal.root or state.root, proposal.policy, state)

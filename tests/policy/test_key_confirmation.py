@@ -176,7 +176,7 @@ def test_a_lost_key_does_not_vouch_for_its_successor() -> None:
     rotation = enrollment("dan/2", voucher="dan")
     proposal = draft_edit(org, rotation)
 
-    unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [rotation], (), lost={"dan"})
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [rotation], (), must_reply={"dan"})
     assert unconfirmed == {"dan": set(rotation.keys)}
 
 
@@ -188,6 +188,32 @@ def test_a_reply_or_a_valid_key_confirms_a_passkey() -> None:
     assert find_unconfirmed_keys(proposal, org.state, org.store, [], ()) == {"dan": set(phone.keys)}
     assert not find_unconfirmed_keys(proposal, org.state, org.store, [], replies("dan", *phone.keys))
     assert not find_unconfirmed_keys(proposal, org.state, org.store, [phone], ())
+
+
+def test_an_old_key_vouches_for_no_key_beside_an_offline_key() -> None:
+    org = org_from_file()
+    offline = key("bob/offline")
+    spare = enrollment("bob/2", voucher="bob", agent="bob/witness", is_spare=True)
+    config = replace(policy_config_of(org.state.root, org.state.policy), offline_keys={"bob": (offline,)})
+    proposal = draft_change(config, PolicyEditOptions(), [spare], context_of(org), at=org.now)
+
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [spare], replies("bob", offline))
+    assert unconfirmed == {"bob": {key("bob/2")}}
+
+
+def test_a_signer_who_is_reset_or_has_replied_must_reply_for_all_new_keys() -> None:
+    options = PolicyEditOptions(new_keys_for=names("dan"), confirmed=FROM_EVE)
+    assert options.must_reply == {"dan", "eve"}
+
+
+@pytest.mark.parametrize("kind", ["second_key_removed", "second_key_replaced"])
+def test_the_loss_of_a_second_key_is_shown_although_the_new_fingerprint_is_hidden(kind: str) -> None:
+    org = org_from_file()
+    review = review_change(draft_edit(org, renew=True), context_of(org), at=org.now)
+    review = replace(review, differences=(change(kind, "dan", purpose="signing", key=key("dan")),))
+
+    (shown,) = hide_keys(review, {"dan": {key("dan")}}).differences
+    assert change_text(shown) == "Remove or replace the second key (ML-DSA-44) of a key of dan."
 
 
 def test_a_reply_confirms_an_offline_key() -> None:
