@@ -45,7 +45,7 @@ def run(options: Options) -> int:
     with open_context(options) as context:
         ceremony = _choose_ceremony(context, options)
         if _has_submitted(context, ceremony, text):
-            return context.finish(release, f"You have already submitted this incident report for {release}.")
+            return context.finish(release, f"Your key has already signed this incident report for {release}.")
 
         draft = Report(
             signer=context.name, signed_at=now(), request=ceremony.request.digest, text=text.digest

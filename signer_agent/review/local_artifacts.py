@@ -80,18 +80,13 @@ def default_directories(settings: AgentSettings) -> list[str]:
     return [""] if settings.artifacts is None else [str(settings.artifacts), ""]
 
 
-def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> LocalArtifacts:
-    """Hash the signer's copies of a request's files, download the others, and look up its images.
-
-    A local copy with the wrong hash is never replaced by a download, which would hide the difference. If a CI
-    job made the request, the caller must check the job's token first.
-    """
+def hash_local_files(request: Request, sources: ArtifactSources, agent: Agent) -> LocalArtifacts:
+    """Hash the signer's own copies of a request's files, without using the network."""
     directories = () if sources.is_exclusive else default_directories(agent.settings)
     hashed = find_artifacts(request, sources.paths, directories, progress_meter("Hashing"))
 
-    missing = _missing(request, hashed)
     sboms = exempt_sboms_in(request, agent.state.policy)
-    unlisted = [subject for subject in missing if subject not in sboms]
+    unlisted = [subject for subject in _missing(request, hashed) if subject not in sboms]
     if unlisted and sources.is_exclusive:
         name = quote_untrusted_name(unlisted[0].uri or unlisted[0].name)
         reason = f"Nothing was signed, because the request also has {name}, which you did not specify"
@@ -99,8 +94,17 @@ def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> Lo
         if sboms_in(unlisted):
             next_step += f" {HOW_TO_EXEMPT}."
         raise UserFacingError("artifact.other", reason, next_step)
+    return LocalArtifacts(hashed=tuple(hashed))
 
-    missing_files = [subject for subject in missing if not subject.uri]
+
+def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> LocalArtifacts:
+    """Hash the signer's copies of a request's files, download the others, and look up its images.
+
+    A local copy with the wrong hash is never replaced by a download, which would hide the difference. If a CI
+    job made the request, the caller must check the job's token first.
+    """
+    hashed = hash_local_files(request, sources, agent).hashed
+    missing_files = [subject for subject in _missing(request, hashed) if not subject.uri]
     stored, failure = download_stored(agent, request, missing_files, "Downloading file")
     images = describe_requested_images(agent, request)
     return LocalArtifacts(

@@ -60,7 +60,7 @@ def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_chang
     assert "The request is in the log, but its upload is incomplete" in failed.text
     people.org.change()
     people.run("rita", "request widget@1.0 --yes")
-    assert "You have already requested" in people.run("rita", REQUEST).text
+    assert "Your key has already requested" in people.run("rita", REQUEST).text
     assert people.link.artifacts == {DIGEST: GOOD}
 
 
