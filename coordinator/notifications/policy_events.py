@@ -12,7 +12,7 @@ from quorumseal.kernel.policy import Policy
 from quorumseal.messages.formatting import awaited_text, unconfirmed_texts
 from quorumseal.messages.pending_blocks import list_pending_blocks, suggest_for_key_duty
 from quorumseal.messages.status_size import find_size_warning
-from quorumseal.policy.proposal_review import missing_signatures
+from quorumseal.policy.proposal_review import missing_signatures, sponsors_of
 from quorumseal.policy.threshold_keys import find_keys_to_accept
 from quorumseal.record.duties import find_key_duty
 from quorumseal.replay import index_keys
@@ -222,8 +222,8 @@ def _invite_holders(old: Policy, state: LogState, at: datetime) -> Iterator[Noti
 def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) -> Notification:
     awaited = awaited_signers(proposal, state)
 
-    # The names come from the current root, because the author of a proposal chooses those in a new root.
-    signers = name_signers((*proposal.root_signatures, *proposal.policy_signatures), state.root)
+    # A signature on a new root alone is not enough, because anyone can combine that root with another policy.
+    signers = sponsors_of(proposal, state)
     intro = "No current administrator has signed this proposed policy yet."
     if signers:
         intro = f"{names_text(signers)} proposed a new policy."

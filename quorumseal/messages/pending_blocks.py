@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Describes the key blocks that still need a signature or a new policy, for screens and notifications."""
 
-from collections.abc import Iterator, Set
+from collections.abc import Iterator
 from datetime import datetime
 
 from quorumseal.frozen import Frozen
+from quorumseal.kernel.signers import Key
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_config import offline_keys_of
 from quorumseal.policy.proposal_builder import keyring_of
@@ -38,13 +39,15 @@ def list_pending_blocks(state: LogState, *, at: datetime) -> Iterator[PendingBlo
     """Yield the blocks that someone has signed, but that have not taken full effect."""
     policy = state.policy
     for vote in active_votes(state.votes, state.blocked, at=at):
-        arguments = _find_arguments(vote.owner, vote.keys - state.blocked, state)
-        if arguments is None:
+        offline = offline_keys_of(state.root, policy).get(vote.owner, ())
+        keys = (*keyring_of(policy).keys_of(vote.owner), *offline)
+        waiting = [key for key in keys if key.id in vote.keys - state.blocked]
+        if not waiting:
             continue
 
         others = policy.persons - {vote.signer}
         signers = frozenset(name for name in others if has_signing_key(name, policy, state.blocked))
-        yield PendingBlock(vote=vote, signers=signers, arguments=arguments)
+        yield PendingBlock(vote=vote, signers=signers, arguments=block_arguments(vote.owner, waiting, state))
 
 
 def describe_key_duty(duty: KeyDuty) -> str:
@@ -64,14 +67,9 @@ def suggest_for_key_duty(duty: KeyDuty) -> tuple[str, str]:
     return "To revoke the keys now, give the last TIME (UTC) when they were safe", "policy sign --since TIME"
 
 
-def _find_arguments(owner: str, key_ids: Set[str], state: LogState) -> str | None:
-    """Return the arguments that block only these keys, or None if there is nothing to block."""
+def block_arguments(owner: str, selected: list[Key], state: LogState) -> str:
+    """Return the arguments of the ``quorumseal`` command that blocks only these keys of a signer."""
     everyday = keyring_of(state.policy).keys_of(owner)
-    offline = offline_keys_of(state.root, state.policy).get(owner, ())
-    selected = [key for key in (*everyday, *offline) if key.id in key_ids]
-    if not selected:
-        return None
-
     if selected == [key for key in everyday if key.id not in state.blocked]:
         return f"key block {owner}"
     options = " ".join(f"--key {fingerprint(key)}" for key in selected)

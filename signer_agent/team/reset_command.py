@@ -7,9 +7,13 @@ from math import inf
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.messages.pending_blocks import list_pending_blocks
 from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.team_changes import check_can_reset, check_listed
+from signer_agent.agent import Agent
 from signer_agent.organization.edit_command import propose
+from signer_agent.signing.statements import now
 from signer_agent.startup import open_agent
 from signer_agent.team import arguments
 from signer_agent.team.invitations import (
@@ -70,6 +74,9 @@ def run(options: Options) -> int:
             next_step = "Ask another administrator to run:"
             raise UserFacingError("proposal.not_allowed", reason, next_step, command=command)
 
+        if options.since:
+            _check_blocked(agent, name)
+
         enrollments = await_enrollments(agent, options, f"team reset {name}")
         if not enrollments:
             return ExitCode.WAITING
@@ -77,3 +84,17 @@ def run(options: Options) -> int:
         edit_options = replace(options.to_edit_options(), new_keys_for=frozenset({name}))
         config = arguments.read_config_to_change(agent)
         return propose(agent, config, edit_options, enrollments, as_json=options.json)
+
+
+def _check_blocked(agent: Agent, name: str) -> None:
+    """Refuse ``--since`` until the block is complete, because a reset revokes only blocked keys."""
+    state = agent.state
+    listed = {key.id for key in keyring_of(state.policy).keys_of(name)}
+    is_pending = any(block.vote.owner == name for block in list_pending_blocks(state, at=now()))
+    if is_pending or (listed and not listed & state.blocked):
+        raise UserFacingError(
+            "usage.arguments",
+            f"--since revokes only blocked keys, and the keys of {name} are not all blocked",
+            "If the stolen keys are already revoked, omit --since. Otherwise, two people first run:",
+            command=agent.home.command(f"key block {name}"),
+        )

@@ -91,7 +91,8 @@ def test_an_owner_blocks_their_keys_alone_and_a_later_block_says_that_no_keys_re
     assert "team reset carol" in team.run("carol", "key block carol --yes").text
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")
-    assert "no longer lists any keys for carol" in team.run("alice", "key block carol --yes").text
+    assert team.run("alice", "key block carol --yes").text.startswith("· Nothing was blocked")
+    assert team.run("alice", "key block carol --yes --json").json["blocked"] is False
 
 
 def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_lost_one(

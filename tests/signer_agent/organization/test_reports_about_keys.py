@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that no screen takes a key's signature for its owner's act, or says "the keys" about some of them."""
+
+import shutil
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.rules.proposals import Proposal, sign_proposal
+from signer_agent.organization.proposals import name_of
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT
+from tests.harness.keys import key, secret
+from tests.harness.process_org import ProcessOrg
+from tests.policy.harness import draft_edit
+
+pytestmark = pytest.mark.slow
+DAN = [fingerprint(key(label)) for label in ("dan", "dan/spare", "dan/witness")]
+SPARE = DAN[1]
+
+
+def renewal_by_thief(people: CliOrg) -> Proposal:
+    proposal = sign_proposal(draft_edit(people.org, renew=True), secret("alice"), people.org.state)
+    people.link.put_proposal(proposal)
+    return proposal
+
+
+@pytest.mark.parametrize("options", ["", "--yes", "--yes --json"])
+def test_policy_sign_does_not_recommend_a_proposal_that_a_thief_signed(people: CliOrg, options: str) -> None:
+    proposal = renewal_by_thief(people)
+
+    screen = people.run("alice", f"policy sign {options}", exit_code=3).text
+
+    assert "Your key has already signed this proposal on another computer" in screen
+    assert "Change the policy's expiry" in screen
+    assert "quorumseal key block alice" in screen
+    assert name_of(proposal) not in screen
+
+
+def test_the_computer_that_signed_a_proposal_repeats_its_changes_and_its_name(people: CliOrg) -> None:
+    name = people.run("alice", "policy edit --renew --yes --json").json["proposal"]
+
+    screen = people.run("alice", "policy sign").text
+
+    assert "Change the policy's expiry" in screen
+    assert screen.endswith(f"quorumseal policy sign {name}")
+
+
+def test_a_signature_on_a_root_does_not_make_another_proposal_with_that_root_ones_own(people: CliOrg) -> None:
+    org = people.org
+    people.run("bob", "team remove alice --successor dan --yes")
+    people.run("alice", f"policy sign {name_of(people.link.proposals[-1])} --yes")
+    signed = people.link.proposals[-1]
+    other = draft_edit(org, renew=True).policy
+    payload = org.propose(
+        "",
+        signed.root,
+        signers=signed.policy.signers,
+        notes=signed.policy.notes,
+        log=signed.policy.log,
+        expires=other.expires,
+    ).policy_payload
+    moved = sign_proposal(
+        replace(signed, policy_payload=payload, policy_signatures=()), secret("bob"), org.state
+    )
+    people.link.proposals[:] = [moved]
+
+    screen = people.run("alice", "policy sign", exit_code=3).text
+
+    assert "already signed a part of this proposal" in screen
+    assert name_of(moved) not in screen
+
+
+def test_only_the_computer_that_signed_prints_the_name_even_if_another_one_submits(team: ProcessOrg) -> None:
+    team.create_organization()
+    shutil.copytree(team.computer("alice"), team.computer("offline"), dirs_exist_ok=True)
+    transfers = f"--from {team.carry_log('alice', 'offline')} --out signed.transfer"
+    signed = team.run("offline", f"policy edit --renew {transfers} --yes").text
+    name = signed.split()[-1]
+    team.run("alice", f"submit {team.computer('offline')}/signed.transfer")
+
+    refused = team.run("alice", "policy sign", exit_code=3).text
+
+    assert "on another computer" in refused
+    assert name not in refused
+    assert team.run("bob", f"policy sign {name} --yes --json").json["adopted"] is True
+
+
+@pytest.mark.parametrize(("approvers", "stop"), [("alice", "reject"), ("alice carol", "hold")])
+@pytest.mark.parametrize("files", ["", ARTIFACT])
+def test_approve_compares_the_files_although_the_key_has_already_approved(
+    people: CliOrg, approvers: str, stop: str, files: str
+) -> None:
+    people.org.approve(people.org.submit_request(), approvers)
+    approve = f"approve widget@1.0 {files} --yes"
+    assert people.refused("alice", approve, exit_code=0).out.startswith("· Your key has already approved")
+
+    people.build(b"Alice's own build")
+    refused = people.refused("alice", approve)
+
+    assert refused.code == "artifact.other"
+    assert refused.err.endswith(f"quorumseal {stop} widget@1.0 --reason TEXT\n")
+
+
+def test_a_signature_for_one_release_gives_the_next_release_no_check_mark(people: CliOrg) -> None:
+    org = people.org
+    first = org.submit_request(version="1.0")
+    second = org.submit_request(version="1.1", artifacts=first.artifacts)
+
+    def thief_approves() -> str:
+        org.approve(second, "alice")
+        return "yes"
+
+    screen = people.run("alice", "approve", thief_approves).text
+
+    assert "✓ You approved widget 1.0" in screen
+    assert "· Your key has already approved widget 1.1" in screen
+
+
+def test_a_block_of_one_key_names_the_keys_that_still_work(people: CliOrg) -> None:
+    people.run("alice", f"key block dan --key {SPARE} --yes")
+
+    screen = people.run("bob", f"key block dan --key {SPARE} --yes").text
+    answer = people.run("bob", f"key block dan --key {SPARE} --yes --json").json
+
+    blocked, working = screen.split("✓ Only these keys of dan are blocked")[1].split(
+        "! These keys of dan still"
+    )
+    assert [digits for digits in DAN if digits in blocked] == [SPARE]
+    assert [digits for digits in DAN if digits in working] == [DAN[0], DAN[2]]
+    assert "block them first: quorumseal key block dan " in working
+    assert answer["blocked_keys"] == [SPARE]
+    assert answer["working_keys"] == [DAN[0], DAN[2]]
+
+
+def test_an_owner_with_a_spare_key_is_told_which_keys_need_a_second_person(people: CliOrg) -> None:
+    screen = people.run("dan", "key block dan --yes").text
+    answer = people.run("alice", "policy show --json").json
+
+    waiting, blocked = screen.split("needs a second person")[1].split("✓ Only these keys of dan are blocked")
+    assert answer["blocked"] == ["dan"]
+    assert [digits for digits in DAN if digits in waiting] == DAN[1:]
+    assert [digits for digits in DAN if digits in blocked] == DAN[:1]
+    assert screen.endswith("Ask a colleague to run: quorumseal key block dan")
+
+
+def test_a_repeated_block_is_not_reported_as_a_new_signature(people: CliOrg) -> None:
+    people.org.block("dan", "alice")
+    assert people.run("alice", "key block dan --yes").text.startswith("○ Your key has already signed.")
+
+
+@pytest.mark.parametrize("voters", ["", "alice", "dan"])
+def test_a_reset_with_since_needs_a_complete_block(people: CliOrg, voters: str) -> None:
+    if voters:
+        people.run(voters, "key block dan --yes")
+
+    refused = people.run("alice", "team reset dan --since 2027-01-01 --yes", exit_code=2)
+
+    assert refused.text.endswith("quorumseal key block dan")
+    assert "invitation" not in refused.text
