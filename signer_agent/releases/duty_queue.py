@@ -40,6 +40,7 @@ def run_queue(
         if number > 1:
             screen.line()
             screen.forget_warnings()  # The previous release may have been skipped before its prompt.
+            context.agent.newly_signed.clear()
             context.agent.sync()  # A colleague may have objected during the previous review.
         screen.line(f"Release {number} of {len(queue)}: {release}. Canceling at the prompt skips it.")
 

@@ -7,13 +7,11 @@ from math import inf
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.messages.pending_blocks import list_pending_blocks
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_and_release_history import find_keys_of
 from quorumseal.policy.policy_config import policy_config_of
-from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.team_changes import check_can_reset, check_listed
-from signer_agent.agent import Agent
 from signer_agent.organization.edit_command import propose
-from signer_agent.signing.statements import now
 from signer_agent.startup import open_agent
 from signer_agent.team import arguments
 from signer_agent.team.invitations import (
@@ -31,7 +29,8 @@ new keys. The other administrators then sign with "quorumseal policy sign".
 
 The old keys are removed, but their earlier approvals stay valid. If someone
 else may have the old keys, first use "quorumseal key block", and then add
---since here. With --phone, only the signer's passkey is added or replaced.
+--since here, which revokes all of the signer's everyday keys. With --phone,
+only the signer's passkey is added, replaced, or revoked.
 
 You can interrupt this command and run it again. With --yes, or without a
 terminal, it does not wait, and exits with code 5 until the signer has joined."""
@@ -74,27 +73,17 @@ def run(options: Options) -> int:
             next_step = "Ask another administrator to run:"
             raise UserFacingError("proposal.not_allowed", reason, next_step, command=command)
 
-        if options.since:
-            _check_blocked(agent, name)
-
         enrollments = await_enrollments(agent, options, f"team reset {name}")
         if not enrollments:
             return ExitCode.WAITING
 
         edit_options = replace(options.to_edit_options(), new_keys_for=frozenset({name}))
+        if options.since and replaces_keys:
+            # This does not depend on a block, which may be incomplete, or may cover only a thief's choice.
+            edit_options = replace(edit_options, revoke=frozenset({name}))
+        elif options.since:
+            passkeys = [key for key in find_keys_of(agent.history, name).values() if key.is_passkey]
+            edit_options = replace(edit_options, revoke=frozenset(map(fingerprint, passkeys)))
+
         config = arguments.read_config_to_change(agent)
         return propose(agent, config, edit_options, enrollments, as_json=options.json)
-
-
-def _check_blocked(agent: Agent, name: str) -> None:
-    """Refuse ``--since`` until the block is complete, because a reset revokes only blocked keys."""
-    state = agent.state
-    listed = {key.id for key in keyring_of(state.policy).keys_of(name)}
-    is_pending = any(block.vote.owner == name for block in list_pending_blocks(state, at=now()))
-    if is_pending or (listed and not listed & state.blocked):
-        raise UserFacingError(
-            "usage.arguments",
-            f"--since revokes only blocked keys, and the keys of {name} are not all blocked",
-            "If the stolen keys are already revoked, omit --since. Otherwise, two people first run:",
-            command=agent.home.command(f"key block {name}"),
-        )

@@ -19,6 +19,8 @@ from quorumseal.messages.policy_warnings import NOTICE_TEMPLATES
 ERRORS = {kind: " ".join(templates) for kind, templates in ERROR_TEMPLATES.items()}
 COMPUTED_KINDS = {
     "rule_added": {"products", "new"},
+    "passkey_unconfirmed": {"key"},
+    **{f"{what}_unconfirmed": {"name"} for what in ("keys", "second_key", "offline_key", "root_key")},
     "sboms_exempt": {"products"},
     "rule_removed": {"products", "old"},
     "rule_changed": {"products", "old", "new"},

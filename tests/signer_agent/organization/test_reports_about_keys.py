@@ -7,13 +7,18 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.policy.fingerprints import fingerprint
-from quorumseal.rules.proposals import Proposal, sign_proposal
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rpc.transport import PendingPolicyChanges
+from quorumseal.rules.proposals import Proposal, open_enrollment, sign_proposal
 from signer_agent.organization.proposals import name_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT
+from tests.harness.documents import ARTIFACT, signer
+from tests.harness.grpc_org import enrollment_of
 from tests.harness.keys import key, secret
 from tests.harness.process_org import ProcessOrg
-from tests.policy.harness import draft_edit
+from tests.policy.harness import context_of, draft_edit, replies, with_signatures
 
 pytestmark = pytest.mark.slow
 DAN = [fingerprint(key(label)) for label in ("dan", "dan/spare", "dan/witness")]
@@ -103,18 +108,21 @@ def test_approve_compares_the_files_although_the_key_has_already_approved(
     assert refused.err.endswith(f"quorumseal {stop} widget@1.0 --reason TEXT\n")
 
 
-def test_a_signature_for_one_release_gives_the_next_release_no_check_mark(people: CliOrg) -> None:
+@pytest.mark.parametrize("is_refused", [False, True])
+def test_a_signature_for_one_release_gives_the_next_no_check_mark(people: CliOrg, is_refused: bool) -> None:
     org = people.org
     first = org.submit_request(version="1.0")
     second = org.submit_request(version="1.1", artifacts=first.artifacts)
 
     def thief_approves() -> str:
+        if is_refused:
+            org.reject(first, "alice")
         org.approve(second, "alice")
         return "yes"
 
-    screen = people.run("alice", "approve", thief_approves).text
+    screen = people.run("alice", "approve", thief_approves, exit_code=None).text
 
-    assert "✓ You approved widget 1.0" in screen
+    assert ("✓ You approved widget 1.0" in screen) is not is_refused
     assert "· Your key has already approved widget 1.1" in screen
 
 
@@ -150,12 +158,38 @@ def test_a_repeated_block_is_not_reported_as_a_new_signature(people: CliOrg) -> 
     assert people.run("alice", "key block dan --yes").text.startswith("○ Your key has already signed.")
 
 
-@pytest.mark.parametrize("voters", ["", "alice", "dan"])
-def test_a_reset_with_since_needs_a_complete_block(people: CliOrg, voters: str) -> None:
-    if voters:
-        people.run(voters, "key block dan --yes")
+def test_a_key_that_leaves_the_policy_during_its_block_is_not_reported_as_blocked(people: CliOrg) -> None:
+    org = people.org
 
-    refused = people.run("alice", "team reset dan --since 2027-01-01 --yes", exit_code=2)
+    def submit_and_rotate(envelope: Envelope) -> None:
+        people.link.take_now(envelope)
+        others = [listed for listed in org.state.policy.signers if listed.name != "rita"]
+        org.change(signers=(*others, signer("rita/next", "managers")))
 
-    assert refused.text.endswith("quorumseal key block dan")
-    assert "invitation" not in refused.text
+    people.link.take = submit_and_rotate
+    answer = people.run("alice", f"key block rita --key {fingerprint(key('rita'))} --yes --json").json
+
+    assert answer["blocked"] is False
+    assert answer["blocked_keys"] == []
+
+
+@pytest.mark.parametrize("earlier", ["nothing", "one vote", "spare blocked", "keys removed"])
+def test_a_reset_with_since_revokes_all_everyday_keys(people: CliOrg, earlier: str) -> None:
+    org = people.org
+    if earlier == "one vote":
+        org.block("dan", "alice")
+    elif earlier == "spare blocked":
+        org.block("dan", "alice bob", keys=frozenset({key("dan/spare").id}))
+    elif earlier == "keys removed":
+        config = replace(policy_config_of(org.state.root, org.state.policy), without_keys=frozenset({"dan"}))
+        removal = draft_change(config, PolicyEditOptions(), [], context_of(org), at=org.now)
+        org.adopt(with_signatures(org, removal))
+
+    enrolled = enrollment_of("dan/2", secret("dan/invitation"))
+    pending = PendingPolicyChanges(proposals=(), enrollments=(enrolled,), invited=())
+    people.link.get_pending = lambda: pending  # type: ignore[method-assign]
+    (reply,) = replies("dan", *open_enrollment(enrolled).keys)
+    people.run("alice", f"team reset dan --since 2027-01-01 --key {reply} --yes")
+
+    revoked = {listed.id for listed in people.link.proposals[-1].policy.revoked_keys}
+    assert revoked == {key(label).id for label in ("dan", "dan/spare", "dan/witness")}
