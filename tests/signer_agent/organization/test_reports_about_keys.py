@@ -133,11 +133,11 @@ def test_a_block_of_one_key_names_the_keys_that_still_work(people: CliOrg) -> No
     answer = people.run("bob", f"key block dan --key {SPARE} --yes --json").json
 
     blocked, working = screen.split("✓ Only these keys of dan are blocked")[1].split(
-        "! These keys of dan still"
+        "! Other keys of dan still"
     )
     assert [digits for digits in DAN if digits in blocked] == [SPARE]
     assert [digits for digits in DAN if digits in working] == [DAN[0], DAN[2]]
-    assert "block them first: quorumseal key block dan " in working
+    assert "block them: quorumseal key block dan " in working
     assert answer["blocked_keys"] == [SPARE]
     assert answer["working_keys"] == [DAN[0], DAN[2]]
 
