@@ -78,12 +78,12 @@ def run(options: Options) -> int:
             return ExitCode.WAITING
 
         edit_options = replace(options.to_edit_options(), new_keys_for=frozenset({name}))
-        if options.since and replaces_keys:
-            # This does not depend on a block, which may be incomplete, or may cover only a thief's choice.
-            edit_options = replace(edit_options, revoke=frozenset({name}))
-        elif options.since:
+        # Only the user's options decide what is revoked, because a thief can affect blocks and enrollments.
+        if options.since and options.phone:
             passkeys = [key for key in find_keys_of(agent.history, name).values() if key.is_passkey]
             edit_options = replace(edit_options, revoke=frozenset(map(fingerprint, passkeys)))
+        elif options.since:
+            edit_options = replace(edit_options, revoke=frozenset({name}))
 
         config = arguments.read_config_to_change(agent)
         return propose(agent, config, edit_options, enrollments, as_json=options.json)

@@ -193,3 +193,15 @@ def test_a_reset_with_since_revokes_all_everyday_keys(people: CliOrg, earlier: s
 
     revoked = {listed.id for listed in people.link.proposals[-1].policy.revoked_keys}
     assert revoked == {key(label).id for label in ("dan", "dan/spare", "dan/witness")}
+
+
+def test_a_reset_of_a_phone_revokes_no_other_key_whatever_is_enrolled(people: CliOrg) -> None:
+    enrolled = enrollment_of("dan/2", secret("dan/invitation"))
+    pending = PendingPolicyChanges(proposals=(), enrollments=(enrolled,), invited=())
+    people.link.get_pending = lambda: pending  # type: ignore[method-assign]
+    (reply,) = replies("dan", *open_enrollment(enrolled).keys)
+
+    reset = "team reset dan --phone https://approve.acme.example --since 2027-01-01"
+    people.run("alice", f"{reset} --key {reply} --yes")
+
+    assert people.link.proposals[-1].policy.revoked_keys == ()
