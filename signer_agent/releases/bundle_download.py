@@ -3,6 +3,9 @@
 
 This prevents a malicious coordinator from serving a status file that omits a known revocation, a bundle from
 a different version of the log (a split view), or signature files that the release key did not make.
+
+A status file is accepted only if it has the agent's active policy, and every revocation that is in effect in
+the agent's log. No such file exists between a policy change and the witnesses' cosignatures.
 """
 
 import time
@@ -20,8 +23,10 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState, find_witnessed_status, revocations_of
 from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.stops import witness_owner
 from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.system.files import replace_file
+from quorumseal.terminal.formatting import names_text
 from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
@@ -35,6 +40,40 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
 
     This function rebuilds the signature files from verified signatures.
     """
+    _check_policy_witnessed(agent)
+    known = agent.state
+    try:
+        return _download(agent, ceremony)
+    except UserFacingError as error:
+        if error.code != "status.stale" or agent.state.size == known.size:
+            raise
+
+    # Someone may have revoked a release or changed the policy during the download.
+    _check_policy_witnessed(agent)
+    return _download(agent, ceremony)
+
+
+def _check_policy_witnessed(agent: Agent) -> None:
+    """Name the witnesses who must cosign the active policy before a status file can have it."""
+    state = agent.state
+    witnessed = find_witnessed_status(state, agent.history)
+    if witnessed and witnessed.entry.policy == state.policy.digest:
+        return
+
+    # A new witness cosigns only after the earlier ones.
+    names = [witness.name for witness in state.policy.log.witnesses]
+    absent = [name for name in names if state.needs_cosignature_from(name)]
+    awaited = [witness_owner(name) for name in absent if not state.witnesses_awaited_by(name)]
+    if awaited:
+        raise UserFacingError(
+            "status.missing",
+            "Nothing was written, because too few witnesses have cosigned the active policy",
+            f"Repeat this command after {names_text(awaited, 'or')} has run:",
+            command="quorumseal list",
+        )
+
+
+def _download(agent: Agent, ceremony: CeremonyState | None) -> tuple[PublishedRelease, VerifiedStatus]:
     known = agent.state
     request = ceremony.request.digest if ceremony else None
     published = _wait_for_signatures(agent, request)
@@ -64,12 +103,10 @@ def try_save_status_file(agent: Agent) -> str | None:
     Errors are ignored, because the statement that the command signed takes effect without this download.
     """
     with suppress(QuorumsealError):
-        active_digest = agent.state.policy.digest
-        published, status = fetch_published(agent, None)
-        if status.policy.digest == active_digest:
-            path = str(agent.home.directory / STATUS_NAME)
-            replace_file(path, published.status)
-            return path
+        published, _ = fetch_published(agent, None)
+        path = str(agent.home.directory / STATUS_NAME)
+        replace_file(path, published.status)
+        return path
     return None
 
 
@@ -88,24 +125,24 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
 
     Args:
         status: The downloaded status file.
-        known: The state of the log before the download. The status file must be at least this recent.
+        known: The state of the log before the download. The status file must have its witnessed outcomes.
         since: The state of the log after the download, which must include the status file's latest entry.
+            The status file must have its policy and its revocations.
         history: The agent's copy of the log.
     """
     head = status.heads[-1]
     is_from_this_log = bool(history.find(index_keys.head(head))) or head in since.inherited.places
     require(is_from_this_log, "log.fork")
     require(status.policy.digest in since.policy.lineage, "log.fork")
+    require(status.policy.digest == since.policy.digest, "status.stale")
 
     if witnessed := find_witnessed_status(known, history):
-        require(witnessed.entry.policy in status.policy.lineage, "status.stale")
         has_witnessed_head = any(map(witnessed.entry.records_head, status.heads))
         require(has_witnessed_head, "status.stale")
 
-    # Under the same policy, a status file can also include revocations that no witness has cosigned yet.
-    if status.policy.digest == known.policy.digest:
-        in_effect = {outcome for outcome in revocations_of(known, history) if _is_in_effect(outcome)}
-        require(in_effect <= status.revocations, "status.stale")
+    # A status file can also include revocations that no witness has cosigned yet.
+    in_effect = {outcome for outcome in revocations_of(since, history) if _is_in_effect(outcome)}
+    require(in_effect <= status.revocations, "status.stale")
 
 
 def _is_in_effect(outcome: Outcome) -> bool:

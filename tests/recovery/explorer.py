@@ -7,7 +7,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from tests.recovery import deliveries, discards, escalations, events, restores, split_views
+from tests.recovery import deliveries, discards, escalations, events, restores, split_views, status_files
 from tests.recovery.consumers import check_consumers
 from tests.recovery.machines import open_machines
 from tests.recovery.model import ROOT_THRESHOLD
@@ -56,12 +56,14 @@ def _play(organization: RecoveryScenario, *, ends_early: bool) -> None:
     _play_event(organization, events.release)
     _play_random_events(organization, before)
     if ends_early:
+        status_files.withhold_status_entries(organization)
         return
     _play_event(organization, deliveries.add_publisher_and_signing_host)
     _play_event(organization, events.release)
     _play_random_events(organization, after)
     discards.recover_from_split_view(organization, split_views.play_split_view(organization))
     _play_event(organization, deliveries.release_with_signature)
+    status_files.withhold_status_entries(organization)
 
 
 def _play_random_events(organization: RecoveryScenario, count: int) -> None:

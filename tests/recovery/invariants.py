@@ -38,6 +38,9 @@ class Invariant(Enum):
         "Once a stop is reported as confirmed, no vetoed request gets a bundle, no later status file omits"
         " the hold or revocation, and no publisher or signing host acts against the stop."
     )
+    SAVED_STATUS_FILES_ARE_COMPLETE = (
+        "No status file that an honest agent saves omits a revocation that is in effect in that agent's log."
+    )
     VETOES_NEED_NO_OPEN_REQUEST = (
         "A member with a veto can veto an unapproved version, even if the coordinator has ended its request."
     )

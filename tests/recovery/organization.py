@@ -5,10 +5,16 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from itertools import count
+from pathlib import Path
 from typing import Final
 
 from quorumseal.errors import ExitCode
+from quorumseal.kernel.status_file import open_status
+from quorumseal.replay.log_state import revocations_of
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome
 from tests.harness.process_org import CommandResult
 from tests.harness.signed_elsewhere import check_no_alarm
 from tests.recovery.invariants import Invariant
@@ -109,14 +115,40 @@ class RecoveryScenario:
     ) -> CommandResult:
         """Run a command that may fail, on a member's laptop or on a named machine."""
         machine = who.laptop if isinstance(who, Member) else who
+        status_file = self._status_file_of(machine, command)
+        earlier_status = status_file.stat() if status_file.exists() else None
         answer = self.machines.run(machine, command, types_yes=types_yes, piped=piped)
         outcome = f"  (exit {answer.exit}, {answer.code})" if answer.exit else ""
         self._trace(f"    {machine}$ quorumseal {command}{outcome}")
         if machine not in self.laptops_sharing_keys:
             check_no_alarm(answer.text)
+        if status_file.exists() and (
+            not earlier_status or status_file.stat().st_ino != earlier_status.st_ino
+        ):
+            self._check_saved_status(machine, status_file)
         if isinstance(who, Member) and has_succeeded(answer):
             who.stored_commits = len(self.model.commits)
         return answer
+
+    def _status_file_of(self, machine: str, command: str) -> Path:
+        """Return where a command would save a status file. Each save replaces the file with a new one."""
+        directory = ".quorumseal"
+        if command.startswith("fetch "):
+            directory = command.partition("--to ")[2].partition(" ")[0]
+        return self.machines.directory(machine) / directory / "status.json"
+
+    def _check_saved_status(self, machine: str, file: Path) -> None:
+        with Agent(AgentHome(self.machines.directory(machine) / ".quorumseal")) as agent:
+            saved = open_status(file.read_bytes(), agent.require_trust()).revocations
+            known = revocations_of(agent.state, agent.history)
+
+        for outcome in known:
+            is_in_effect = outcome.revocation is not None and outcome.revocation.is_active_at(
+                datetime.now(UTC)
+            )
+            Invariant.SAVED_STATUS_FILES_ARE_COMPLETE.check(
+                outcome in saved or not is_in_effect, f"{machine} saved {file} without {outcome}."
+            )
 
     def run(
         self,

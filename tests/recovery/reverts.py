@@ -17,13 +17,15 @@ from coordinator.api import callers
 from coordinator.log import recovery, rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
+from quorumseal.kernel.status_file import VerifiedStatus
 from quorumseal.policy import policy_edits
 from quorumseal.policy.key_and_release_history import CommitTimes
 from quorumseal.release_key import policy_receipts
 from quorumseal.replay import index_keys, log_state, vetoes
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.key_blocks import listed_keys
-from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.stops import StopTracker
 from quorumseal.rules import break_glass, delivery
 from quorumseal.rules.proposals import Proposal
@@ -31,6 +33,7 @@ from quorumseal.rules.state_machine import CoordinatorStateMachine
 from signer_agent.decisions import reject_command
 from signer_agent.home.home import AgentHome
 from signer_agent.organization import join_recovery, proposals, show_command, sign_command
+from signer_agent.releases import bundle_download
 from signer_agent.review import log_findings
 
 Revert = Callable[[pytest.MonkeyPatch], None]
@@ -162,6 +165,18 @@ def deliver_called_off_emergencies(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(delivery, "is_delivery_called_off", lambda *_: False)
 
 
+def accept_status_files_of_earlier_policies(patch: pytest.MonkeyPatch) -> None:
+    """An agent compares a status file's revocations with its log only if the file has the active policy."""
+    fixed_check = bundle_download.check_status
+
+    def check(status: VerifiedStatus, known: LogState, since: LogState, history: LogHistory) -> None:
+        if status.policy.digest == known.policy.digest:
+            fixed_check(status, known, since, history)
+
+    patch.setattr(bundle_download, "check_status", check)
+    patch.setattr(bundle_download, "_check_policy_witnessed", lambda _: None)
+
+
 REVERTS: Final[dict[str, Revert]] = {
     revert.__name__: revert
     for revert in (
@@ -183,5 +198,6 @@ REVERTS: Final[dict[str, Revert]] = {
         hide_vetoes_from_approvers,
         skip_the_veto_window,
         deliver_called_off_emergencies,
+        accept_status_files_of_earlier_policies,
     )
 }

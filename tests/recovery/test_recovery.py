@@ -42,7 +42,10 @@ SITUATIONS: Final = {
         *("hidden revocation", "unconfirmed stop", "unconfirmed stop that lets the attacker get a delivery"),
         "recovery that keeps a stop",
     },
-    203: {"return", "hidden removal of a key", "unconfirmed stop that lets the attacker get a signature"},
+    203: {
+        *("return", "hidden removal of a key", "unconfirmed stop that lets the attacker get a signature"),
+        "withheld status entries",
+    },
     210: {
         "backup",
         "hidden veto of a request that is then repeated",
@@ -95,6 +98,7 @@ DETECTIONS: Final = [
     (reverts.deliver_to_later_targets, 4, Invariant.DELIVERIES_FOLLOW_APPROVALS),
     (reverts.skip_the_veto_window, 300, Invariant.EMERGENCIES_ARE_LIMITED),
     (reverts.deliver_called_off_emergencies, 300, Invariant.CALLED_OFF_EMERGENCIES_STOP),
+    (reverts.accept_status_files_of_earlier_policies, 203, Invariant.SAVED_STATUS_FILES_ARE_COMPLETE),
 ]
 """Each vulnerability, with a seed that exposes it and the invariant that it violates there."""
 

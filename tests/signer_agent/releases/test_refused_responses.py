@@ -8,6 +8,8 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
+from quorumseal.rpc.transport import PublishedRelease
+from quorumseal.rules.state_machine import CoordinatorStateMachine
 from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, names
@@ -40,6 +42,60 @@ def test_fetch_refuses_a_status_file_under_a_replaced_policy(people: CliOrg) -> 
 
     assert people.refused("rita", "fetch --status", exit_code=7).code == "status.stale"
     assert list_files(people) == [ARTIFACT]
+
+
+@pytest.mark.parametrize("what", ["--status", "widget@2.0"])
+@pytest.mark.parametrize("change", ["renewal", "new log"])
+def test_a_file_from_before_a_revocation_and_a_policy_change_never_replaces_the_saved_one(
+    people: CliOrg, what: str, change: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    org = people.org
+    org.release()
+    org.release(version="2.0")
+    older = people.link.get_published(None)
+    org.release(action="revoke")
+    people.run("rita", "fetch --status")
+    saved = (people.directory / "status.json").read_bytes()
+
+    monkeypatch.setattr(CoordinatorStateMachine, "_append_status", lambda _: None)
+    if change == "new log":
+        people.link.start_new_log()
+    else:
+        org.change(expires=org.now + 100 * DAY)
+    monkeypatch.setattr(people.link, "get_published", lambda _: older)
+
+    assert people.refused("rita", f"fetch {what}", exit_code=7).code in ("status.stale", "status.missing")
+    assert (people.directory / "status.json").read_bytes() == saved
+
+
+def test_fetch_names_the_witnesses_of_a_new_policy_and_succeeds_after_one_has_cosigned(
+    people: CliOrg,
+) -> None:
+    people.org.release()
+    people.org.change(expires=people.org.now + 100 * DAY)
+
+    refused = people.refused("rita", "fetch --status", exit_code=7)
+    people.run("rita", "fetch --log log.transfer")
+
+    assert refused.text.endswith("Repeat this command after alice, bob, or carol has run: quorumseal list")
+    assert "status.json" not in list_files(people)
+    people.run("alice", "list")
+    people.run("rita", "fetch --status")
+
+
+def test_fetch_downloads_again_if_a_release_is_revoked_during_the_download(people: CliOrg) -> None:
+    org = people.org
+    org.release()
+
+    def revoke_afterward(published: PublishedRelease) -> PublishedRelease:
+        people.link.change_published = lambda honest: honest
+        org.release(action="revoke")
+        return published
+
+    people.link.change_published = revoke_afterward
+    people.run("rita", "fetch --status")
+
+    assert (people.directory / "status.json").read_bytes() == org.status_file()
 
 
 def test_fetch_refuses_the_break_glass_bundle_of_a_release_that_was_ratified(people: CliOrg) -> None:
