@@ -230,7 +230,7 @@ def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
 
 def _report_nothing(agent: Agent, *, as_json: bool) -> None:
     if as_json:
-        print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
+        print_json({"done": True, "proposal": None, "adopted": False, "locked_out": False, "awaited": []})
         return
 
     screen = open_screen(as_json=False)

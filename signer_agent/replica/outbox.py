@@ -28,7 +28,7 @@ from quorumseal.rpc.transport import Transport
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import Objection, Receipt, Veto, attachments_of
+from quorumseal.statements.notes import KeyBlock, Objection, Receipt, Veto, attachments_of
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
 from signer_agent.replica.own_requests import forget_logged_request, remember_request
 from signer_agent.replica.own_stops import (
@@ -105,7 +105,7 @@ class Outbox:
         for (data,) in self._database.run("SELECT envelope FROM journal ORDER BY rowid"):
             item = self._read_item(data)
             if is_logged(item.envelope, self._replica) or self._is_given_up(item.statement):
-                self._forget(item)
+                self.forget(item)
                 if isinstance(item.statement, Request):
                     forget_logged_request(self._database.home, item.statement)
             else:
@@ -130,7 +130,7 @@ class Outbox:
             transport.submit(item.envelope, list(attachments.values()))
         except QuorumsealError as error:
             if not is_transient(error) and not isinstance(item.statement, Objection | Receipt):
-                self._forget(item)
+                self.forget(item)
             raise
 
     def resend(self, state: LogState, transport: Transport, *, at: datetime) -> bool:
@@ -139,7 +139,7 @@ class Outbox:
         in_flight: set[str] = set()
 
         # A transient error stops the loop and delays all later statements, so urgent objections go first.
-        for item in sorted(self.unlogged(), key=lambda item: not _is_urgent(item.statement, state)):
+        for item in sorted(self.unlogged(), key=lambda item: not is_urgent(item.statement, state)):
             statement = item.statement
             follows_its_request = isinstance(statement, Decision) and statement.request in in_flight
             if not follows_its_request and not self._could_be_logged(item, state, at):
@@ -147,7 +147,7 @@ class Outbox:
                     self._warn(
                         f"Your {self.describe(item)} never reached the log, and it is too late to resend it."
                     )
-                    self._forget(item)
+                    self.forget(item)
                 continue
 
             in_flight.add(statement.digest)
@@ -229,7 +229,8 @@ class Outbox:
             return False
         return True
 
-    def _forget(self, item: OutboxItem) -> None:
+    def forget(self, item: OutboxItem) -> None:
+        """Remove a statement, so that it is never sent again."""
         self._database.run("DELETE FROM journal WHERE digest = ?", item.statement.digest)
 
 
@@ -243,6 +244,8 @@ def describe_statement(statement: Statement, history: Replica) -> str:
         return f"{kind} for {statement.product} {statement.version}"
     if isinstance(statement, Veto):
         return f"{kind} of {statement.product} {statement.version}"
+    if isinstance(statement, KeyBlock):
+        return f"block of the keys of {statement.owner}"
     if isinstance(statement, Decision):
         ceremony = history.find_ceremony(statement.request)
         if ceremony is not None:
@@ -250,7 +253,8 @@ def describe_statement(statement: Statement, history: Replica) -> str:
     return kind
 
 
-def _is_urgent(statement: Statement, state: LogState) -> bool:
+def is_urgent(statement: Statement, state: LogState) -> bool:
+    """Return whether a statement is an objection that could take effect now."""
     if isinstance(statement, Rejection):
         return statement.request in state.open_ceremonies
     return isinstance(statement, Veto)

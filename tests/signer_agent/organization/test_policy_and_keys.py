@@ -111,3 +111,13 @@ def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_
     team.run("alice", f"policy edit --revoke-key {laptop['key']} --key {reply} --yes")
     assert team.sign_proposal("bob-new", "--json").json["adopted"]
     team.release("1.1", approvers="bob-new")
+
+
+def test_json_reports_no_block_that_a_locked_out_agent_cannot_see(team: ProcessOrg) -> None:
+    team.create_organization()
+
+    answer = team.run("carol", "key block carol --yes --json").json
+
+    assert answer["locked_out"] is True
+    assert answer["blocked"] is False
+    assert answer["blocked_keys"] == []

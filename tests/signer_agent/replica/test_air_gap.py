@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.rpc.transfer_files import SignedItem, SplitViewProof, read_transfer_file
+from quorumseal.rpc.transfer_files import SignedItem, SplitViewProof, read_transfer_file, write_transfer_file
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes
 from signer_agent.agent import Agent
@@ -60,17 +60,67 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(agent_factory: AgentF
     assert org.ceremony_state_of(asked).is_witnessed
 
 
-def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(agent_factory: AgentFactory) -> None:
-    agent_factory.org.release()
+def test_a_new_transfer_file_leaves_out_an_earlier_request_and_approval_and_names_them(
+    agent_factory: AgentFactory, capsys: pytest.CaptureFixture[str]
+) -> None:
     org = agent_factory.org
+    org.release()
     carol = carried(agent_factory)
     asked = org.draft("carol", "hold")
     carol.send(sign(asked, "carol"), ())
     carol.send(approval("carol", asked, org.now, ROLES, notes=NOTES), [REASON])
+    carol.sync()
+    assert "left out" not in capsys.readouterr().err
+
     Path("signed").unlink()
     carol.sync()
-    assert [code for _, code in submit(agent_factory)] == [None, None]
-    assert agent_factory.link.attachments == {REASON.digest: REASON}
+
+    warnings = " ".join(capsys.readouterr().err.split())
+    assert "Your earlier request for widget 1.0 is not in the log, and is left out" in warnings
+    assert "Your earlier approval is not in the log, and is left out" in warnings
+    assert not Path("signed").exists()
+
+
+@pytest.mark.parametrize("is_deleted", [True, False])
+def test_a_veto_takes_effect_although_its_signer_had_given_the_last_approval(
+    agent_factory: AgentFactory, is_deleted: bool
+) -> None:
+    org = agent_factory.org
+    asked = org.approve(org.submit_request(), "alice")
+    carol = carried(agent_factory)
+    carol.send(approval("carol", asked, org.now, ROLES), ())
+    if is_deleted:
+        Path("signed").unlink()
+    carol.sync()
+    carol.send(org.signed_veto("carol"), ())
+
+    results = submit(agent_factory)
+
+    assert results[0] == ("carol's veto of widget 1.0", None)
+    assert len(results) == (1 if is_deleted else 2)
+    assert not org.ceremony_state_of(asked).is_committed
+
+
+def test_a_veto_whose_transfer_file_was_lost_is_written_again(agent_factory: AgentFactory) -> None:
+    agent_factory.org.submit_request()
+    carol = carried(agent_factory)
+    carol.send(agent_factory.org.signed_veto("carol"), ())
+    Path("signed").unlink()
+
+    carol.sync()
+
+    assert submit(agent_factory) == [("carol's veto of widget 1.0", None)]
+
+
+@pytest.mark.parametrize(("signers", "code"), [("alice", None), ("alice bob", "proposal.not_adopted")])
+def test_submit_fails_for_a_fully_signed_policy_that_the_log_lacks(
+    agent_factory: AgentFactory, signers: str, code: str | None
+) -> None:
+    write_transfer_file("signed", [agent_factory.org.propose(signers)])
+
+    (result,) = submit_transfer(agent_factory.open("dan"), "signed")
+
+    assert (result.error.code if result.error else None) == code
 
 
 def test_offline_sync_accepts_an_outdated_log_export_and_one_that_spans_a_new_log(
