@@ -150,8 +150,8 @@ def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
 
 
 def who_could_only_veto(ceremony: Ceremony, blocked: Set[str]) -> list[str]:
-    """Return the signers whose passkey can veto a release, although it cannot approve that release."""
-    names = who_could_veto(ceremony, blocked) if is_for_threshold_key(ceremony) else ()
+    """Return the signers who can veto a regular release only from a phone, which needs a link."""
+    names = who_could_veto(ceremony, blocked) if ceremony.request.action is Action.RELEASE else ()
     return sorted(set(names) - _signers_with_agents(ceremony, blocked))
 
 
