@@ -19,6 +19,7 @@ from coordinator.membership.addresses import read_addresses
 from coordinator.membership.operator_changes import read_pending
 from coordinator.notifications.dispatcher import ADDRESS_COMMAND
 from coordinator.process.server_certificate import ServerTls, read_tls
+from coordinator.publishing.bundle_writer import PublishDirectory, read_bookmark
 from coordinator.server.database_checks import check_database
 from coordinator.server.monitoring_server import Health, fetch_health
 from coordinator.server.progress import LOW_FREE_BYTES, find_expiry_warning, nearest_existing
@@ -48,6 +49,7 @@ from quorumseal.policy.proposal_review import missing_signatures
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import host_of
 from quorumseal.rpc.transport import PendingPolicyChanges
+from quorumseal.rules.bundle_builder import witnessed_since
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.notes import Unreadable
 from quorumseal.terminal.formatting import count_text, names_text
@@ -154,6 +156,24 @@ def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[Diagno
 
         if rollback := find_rollback(storage, settings.high_water_mark):
             yield result_from_error(settings.directory.complete(rollback))
+        elif "published" not in settings.s3:
+            yield from _examine_published_files(settings, storage)
+
+
+def _examine_published_files(settings: CoordinatorSettings, storage: Storage) -> Iterator[DiagnosticResult]:
+    """Warn if a standby's directory lags behind the log. Only the active coordinator publishes."""
+    with storage.reading() as transaction:
+        size = transaction.size
+
+    for path in settings.publish_to:
+        position = read_bookmark(PublishDirectory(path), storage, size)
+        with storage.reading(size) as transaction:
+            is_outdated = bool(witnessed_since(transaction, position))
+        if is_outdated:
+            yield warning(
+                f"The files in {shell_quote(str(path))} lag behind the log, so users can miss revocations",
+                "Give all coordinators the same shared publish_to directory, or set published under [s3].",
+            )
 
 
 def _examine_replication(storage: Storage) -> Iterator[DiagnosticResult]:
