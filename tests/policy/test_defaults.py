@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
+from itertools import combinations_with_replacement
 
 import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action, Policy, Root
-from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.messages.formatting import quorum_text
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
@@ -75,6 +76,17 @@ def test_the_default_emergency_quorum_includes_security(roles: str, expected: st
     emergency = policy.find_rule(Action.BREAK_GLASS, "widget")
     assert emergency is not None
     assert quorum_text(emergency.quorum) == expected
+
+
+@pytest.mark.parametrize("size", [3, 4, 5, 6])
+def test_no_default_revocation_needs_one_particular_person(size: int) -> None:
+    for roles in combinations_with_replacement(["a", "b", "c", "a+b"], size):
+        config = read_policy_config(suggested(" ".join(roles)))
+        (revoke,) = (rule for rule in config.rules if rule.action is Action.REVOKE)
+
+        for absent in config.people:
+            others = {name: held | {"everyone"} for name, held in config.people.items() if name != absent}
+            assert len(fill_seats(revoke.quorum, others)) == count_seats(revoke.quorum), roles
 
 
 def test_a_policy_with_only_one_person_is_refused() -> None:
