@@ -281,13 +281,13 @@ class ReleaseEvents:
     def _draw_approved(self) -> Iterator[Notification]:
         record = self._record
         is_in_doubt = has_unfinished_stop(self._ceremony.request, self._state, self._history, at=record.as_of)
-        is_undisputed = not is_in_doubt and not record.late_vetoers
+        is_undisputed = not is_in_doubt and not record.is_disputed
 
         approved_at = max([self._ceremony.committed_at, *self._ceremony.witnessed.values()])
         announced_at = approved_at + MIN_APPROVED_TIME
         last_hold_end = max(self._hold_ends(), default=approved_at)
 
-        if record.verdict.ratify_by and not record.late_vetoers:
+        if record.verdict.ratify_by and not record.is_disputed:
             yield self._provisional_notice(approved_at, record.verdict.ratify_by)
         elif approved_at < last_hold_end <= record.as_of:
             yield self._hold_ended_notice(last_hold_end)

@@ -40,7 +40,7 @@ class PendingAction(StrEnum):
     """The signer's objection never reached the log, and a request that it opposes is open."""
     REVOKE = "revoke"
     HOLD = "hold"
-    """Like ``REVOKE``, this repeats an interrupted stop, or stops a release that verifies despite a veto."""
+    """Like ``REVOKE``, this repeats an interrupted stop, or stops a release that is valid but disputed."""
 
 
 REPEATING_ACTIONS: Final = (PendingAction.REPEAT, PendingAction.REQUEST_AGAIN, PendingAction.RATIFY)
