@@ -32,3 +32,9 @@ def org_with_rebuilders(needed: int = 1, builders: str = "", **changes: Any) -> 
 def approve(org: InMemoryOrg, request: Request, by: str, *findings: Finding) -> Request:
     """Approve a request in any of the signer's roles, with these findings."""
     return org.approve(request, by, f"{ROLES} builders", notes=org.decision_notes(*findings))
+
+
+def reject_emergency(org: InMemoryOrg) -> None:
+    """Approve an emergency, and have the rebuilder "left" reject its ratification."""
+    org.release(action="break-glass")
+    org.reject(org.submit_request(), "left", "")

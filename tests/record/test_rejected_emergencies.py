@@ -1,16 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the advice for a valid emergency whose files a rebuilder has rejected."""
 
-from quorumseal.kernel.statements import Request
+from quorumseal.messages.duties import list_remarks
 from quorumseal.record.next_steps import PendingAction
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.duty_text import next_commands
+from quorumseal.terminal.summary_line import Viewer, ratification_text, verdict_line
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.harness.rebuilders import approve, org_with_rebuilders
-
-
-def reject_emergency(org: InMemoryOrg) -> Request:
-    """Approve an emergency, have the rebuilder "left" reject its ratification, and return the latter."""
-    org.release(action="break-glass")
-    return org.reject(org.submit_request(), "left", "")
+from tests.harness.rebuilders import approve, org_with_rebuilders, reject_emergency
 
 
 def owed_actions(org: InMemoryOrg) -> list[PendingAction]:
@@ -32,6 +29,23 @@ def test_a_hold_is_the_most_urgent_step_while_another_rebuilder_could_ratify() -
     reject_emergency(org)
 
     assert owed_actions(org)[-2:] == [PendingAction.DECIDE, PendingAction.HOLD]
+
+
+def test_the_screens_end_with_a_hold_and_do_not_ask_for_a_ratification_or_a_download() -> None:
+    org = org_with_rebuilders(needed=2)
+    reject_emergency(org)
+    record = org.record()
+    viewer = Viewer(name="alice")
+
+    severity, verdict = verdict_line(record, viewer)
+    commands = [command for _, command in next_commands(record, viewer)]
+
+    assert severity is Severity.CRITICAL
+    assert verdict.startswith("widget 1.0 was rejected by left after a rebuild, but stays valid until")
+    assert ratification_text(record) is None
+    assert list_remarks(record) == []
+    assert commands[-1] == "quorumseal hold widget@1.0 --reason TEXT"
+    assert "quorumseal fetch widget@1.0" not in commands
 
 
 def test_the_dispute_ends_when_the_rebuilder_approves_the_files() -> None:

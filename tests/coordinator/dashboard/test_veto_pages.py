@@ -5,6 +5,7 @@ from tests.coordinator.dashboard.harness import FOUNDED, showing
 from tests.harness.documents import DAY
 from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.rebuilders import org_with_rebuilders, reject_emergency
 
 HOLD = "quorumseal hold widget@1.0 --reason TEXT"
 
@@ -12,6 +13,17 @@ HOLD = "quorumseal hold widget@1.0 --reason TEXT"
 def text_of(org: InMemoryOrg, path: str = "/releases/widget/1.0") -> str:
     with showing(org, behind_sign_in=True) as pages:
         return pages.get(path).text
+
+
+def test_an_emergency_that_a_rebuilder_has_rejected_has_a_badge_and_the_advice_to_hold() -> None:
+    org = org_with_rebuilders()
+    reject_emergency(org)
+
+    text = text_of(org)
+
+    assert "was rejected by left after a rebuild, but stays valid until" in text
+    assert HOLD in text
+    assert "Rejected, still valid" in text_of(org, "/releases")
 
 
 def test_a_late_veto_has_a_badge_a_banner_and_the_advice_to_hold() -> None:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A real PostgreSQL failover needs no witness if it is lossless, and never leads to a second history."""
 
+import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
@@ -450,6 +451,20 @@ def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:
             blocker.rollback()
             eventually(lambda: coordinator.writer.is_serving)
             run_operator_command(OPERATOR_DOCTOR)
+
+
+def test_doctor_warns_on_a_standby_whose_published_files_lag_behind_the_log(postgresql_url: str) -> None:
+    set_up_with_log(f"--database {postgresql_url}")
+    published = DIRECTORY / "published"
+    with running(settings()):
+        eventually(lambda: list(published.glob(".quorumseal*")))
+
+    with running_writers(postgresql_url, 1) as (active,):
+        wait_until_it_serves(active)
+        with running(settings()):
+            assert "lag behind the log" not in run_operator_command(OPERATOR_DOCTOR, exit_code=None).text
+            shutil.rmtree(published)
+            assert "lag behind the log" in run_operator_command(OPERATOR_DOCTOR, exit_code=None).text
 
 
 def test_doctor_reports_asynchronous_synchronous_and_disconnected_replication(cluster: Cluster) -> None:

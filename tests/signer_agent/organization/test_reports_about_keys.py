@@ -2,9 +2,11 @@
 """Tests that no screen takes a key's signature for its owner's act, or says "the keys" about some of them."""
 
 import shutil
+from unittest.mock import Mock
 
 import pytest
 
+from quorumseal.errors import CoordinatorError
 from quorumseal.frozen import replace
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_config import policy_config_of
@@ -205,3 +207,30 @@ def test_a_reset_of_a_phone_revokes_no_other_key_whatever_is_enrolled(people: Cl
     people.run("alice", f"{reset} --key {reply} --yes")
 
     assert people.link.proposals[-1].policy.revoked_keys == ()
+
+
+def refuse_reads(people: CliOrg, code: str) -> None:
+    people.link.read_log = Mock(side_effect=CoordinatorError(code))  # type: ignore[method-assign]
+
+
+def test_json_reports_a_block_that_a_locked_out_agent_cannot_see_only_as_a_claim(people: CliOrg) -> None:
+    people.link.take = lambda _: refuse_reads(people, "key.blocked")
+
+    answer = people.run("rita", "key block rita --yes --json").json
+
+    assert answer["locked_out"] is True
+    assert answer["blocked"] is False
+    assert answer["blocked_keys"] == []
+
+
+def test_json_reports_an_adoption_that_a_removed_agent_cannot_see_only_as_a_claim(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    name = people.run("bob", "team remove alice --successor dan --yes --json").json["proposal"]
+    people.run("dan", f"policy sign {name} --yes")
+    monkeypatch.setattr(people.link, "put_proposal", lambda _: refuse_reads(people, "caller.unknown"))
+
+    answer = people.run("alice", f"policy sign {name} --yes --json").json
+
+    assert answer["locked_out"] is True
+    assert answer["adopted"] is False
