@@ -15,6 +15,7 @@ from typing import Final
 from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
@@ -25,8 +26,9 @@ from quorumseal.replay.log_state import LogState, find_witnessed_status, revocat
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.stops import witness_owner
 from quorumseal.rpc.transport import PublishedRelease
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
@@ -103,18 +105,36 @@ def try_save_status_file(agent: Agent) -> str | None:
     Errors are ignored, because the statement that the command signed takes effect without this download.
     """
     with suppress(QuorumsealError):
-        published, _ = fetch_published(agent, None)
+        published, status = fetch_published(agent, None)
         path = str(agent.home.directory / STATUS_NAME)
-        replace_file(path, published.status)
+        save_status_file(agent, path, published.status, status)
         return path
     return None
+
+
+def save_status_file(agent: Agent, path: str, data: bytes, status: VerifiedStatus) -> None:
+    """Write a verified status file, unless it would replace one that has a later policy or more revocations.
+
+    The coordinator could otherwise undo a revocation by hiding it from the next person who saves the file.
+    """
+    saved = None
+    with suppress(QuorumsealError):  # The file may be missing, damaged, or another organization's.
+        saved = open_status(read_bytes(path, MAX_DOCUMENT_BYTES), agent.require_trust())
+
+    # A later policy may rightly lack a revocation, after a recovery or a retirement.
+    if saved and saved.follows(status):
+        is_lost = any(map(_is_in_effect, saved.revocations - status.revocations))
+        if is_lost or saved.policy.digest != status.policy.digest:
+            reason = f"Nothing was written, because {shell_quote(path)} is newer than the coordinator's file"
+            raise UserFacingError("status.stale", reason, "Keep that file, and notify the operator.")
+    replace_file(path, data)
 
 
 def _wait_for_signatures(agent: Agent, request: str | None) -> PublishedRelease:
     ends_at = time.monotonic() + MAX_SIGNING_SECONDS
     while True:
         published = agent.transport.get_published(request)
-        is_being_signed = published.signing_delay == ""
+        is_being_signed = request is not None and published.signing_delay == ""
         if not is_being_signed or time.monotonic() > ends_at:
             return published
         time.sleep(_PAUSE_SECONDS)

@@ -127,7 +127,9 @@ def _save_cancellations(
         context.screen.line(f"Cancel your request for {describe_request(request)}, which is not in the log?")
         confirm(yes=options.yes)
         cancellation = sign_draft(agent, draft_rejection(agent, request, reason, cancels=True))
-        agent.outbox.add(cancellation, [reason] if reason else [], about=request)
+        item = agent.outbox.add(cancellation, [reason] if reason else [], about=request)
+        if agent.is_air_gapped:  # An earlier transfer file may bring the request to the log.
+            agent.outbox.send(item, agent.transport)
 
 
 def _unlogged_error(context: CommandContext, unlogged: list[Request]) -> UserFacingError:

@@ -68,6 +68,21 @@ def test_a_file_from_before_a_revocation_and_a_policy_change_never_replaces_the_
     assert (people.directory / "status.json").read_bytes() == saved
 
 
+@pytest.mark.parametrize("news", ["revocation", "policy"])
+def test_fetch_keeps_a_colleagues_file_that_has_what_the_coordinator_hides(people: CliOrg, news: str) -> None:
+    people.org.release()
+    ahead = branch_of(people.org)
+    if news == "revocation":
+        ahead.release(action="revoke")
+    else:
+        ahead.change(expires=ahead.now + 100 * DAY)
+        ahead.cosign_checkpoint()
+    people.build(ahead.status_file(), "status.json")
+
+    assert people.refused("rita", "fetch --status", exit_code=7).code == "status.stale"
+    assert (people.directory / "status.json").read_bytes() == ahead.status_file()
+
+
 def test_fetch_names_the_witnesses_of_a_new_policy_and_succeeds_after_one_has_cosigned(
     people: CliOrg,
 ) -> None:
