@@ -121,11 +121,10 @@ def save_status_file(agent: Agent, path: str, data: bytes, status: VerifiedStatu
     with suppress(QuorumsealError):  # The file may be missing, damaged, or another organization's.
         saved = open_status(read_bytes(path, MAX_DOCUMENT_BYTES), agent.require_trust())
 
-    # A later policy may rightly lack a revocation, after a recovery or a retirement.
-    if saved and saved.follows(status):
-        is_lost = any(map(_is_in_effect, saved.revocations - status.revocations))
-        if is_lost or saved.policy.digest != status.policy.digest:
-            reason = f"Nothing was written, because {shell_quote(path)} is newer than the coordinator's file"
+    # Only a new log may lack a revocation, after a recovery or a retirement.
+    if saved and (saved.follows(status) or saved.policy.log.origin == status.policy.log.origin):
+        if not status.follows(saved) or any(map(_is_in_effect, saved.revocations - status.revocations)):
+            reason = f"Nothing was written, because {shell_quote(path)} has what the coordinator's file lacks"
             raise UserFacingError("status.stale", reason, "Keep that file, and notify the operator.")
     replace_file(path, data)
 

@@ -127,9 +127,15 @@ def _save_cancellations(
         context.screen.line(f"Cancel your request for {describe_request(request)}, which is not in the log?")
         confirm(yes=options.yes)
         cancellation = sign_draft(agent, draft_rejection(agent, request, reason, cancels=True))
-        item = agent.outbox.add(cancellation, [reason] if reason else [], about=request)
-        if agent.is_air_gapped:  # An earlier transfer file may bring the request to the log.
-            agent.outbox.send(item, agent.transport)
+        agent.outbox.add(cancellation, [reason] if reason else [], about=request)
+
+    # An air-gapped agent cannot wait for the log, because an earlier transfer file may have the request.
+    if agent.is_air_gapped and requests:
+        digests = {request.digest for request in requests}
+        for item in agent.outbox.unlogged():
+            if isinstance(item.statement, Rejection) and item.statement.request in digests:
+                agent.outbox.send(item, agent.transport)
+        context.explain_transfer_file()
 
 
 def _unlogged_error(context: CommandContext, unlogged: list[Request]) -> UserFacingError:

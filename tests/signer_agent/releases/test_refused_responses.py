@@ -68,15 +68,16 @@ def test_a_file_from_before_a_revocation_and_a_policy_change_never_replaces_the_
     assert (people.directory / "status.json").read_bytes() == saved
 
 
-@pytest.mark.parametrize("news", ["revocation", "policy"])
+@pytest.mark.parametrize("news", ["revocation", "revocation before a renewal", "policy"])
 def test_fetch_keeps_a_colleagues_file_that_has_what_the_coordinator_hides(people: CliOrg, news: str) -> None:
     people.org.release()
     ahead = branch_of(people.org)
-    if news == "revocation":
+    if "revocation" in news:
         ahead.release(action="revoke")
-    else:
-        ahead.change(expires=ahead.now + 100 * DAY)
-        ahead.cosign_checkpoint()
+    if news != "revocation":
+        renewed = ahead if news == "policy" else people.org
+        renewed.change(expires=renewed.now + 100 * DAY)
+        renewed.cosign_checkpoint()
     people.build(ahead.status_file(), "status.json")
 
     assert people.refused("rita", "fetch --status", exit_code=7).code == "status.stale"

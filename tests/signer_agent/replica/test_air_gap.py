@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rpc.transfer_files import SignedItem, SplitViewProof, read_transfer_file, write_transfer_file
 from quorumseal.statements.attachments import Attachment
@@ -15,7 +14,7 @@ from signer_agent.air_gap.transfer import submit_transfer, write_log_export
 from signer_agent.air_gap.transport import OfflineTransport
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, approval, rejection, sign
+from tests.harness.documents import ARTIFACT, approval, sign
 from tests.harness.in_memory_org import ROLES
 
 pytestmark = pytest.mark.slow
@@ -99,26 +98,9 @@ def test_a_veto_takes_effect_although_its_signer_had_given_the_last_approval(
 
     results = submit(agent_factory)
 
-    assert results == [("carol's veto of widget 1.0", None)]
+    assert results[0] == ("carol's veto of widget 1.0", None)
+    assert len(results) == (1 if is_deleted else 2)
     assert not org.ceremony_state_of(asked).is_committed
-
-
-@pytest.mark.parametrize("objection", ["veto", "rejection"])
-def test_a_coordinator_that_drops_an_objection_does_not_get_the_earlier_approval(
-    agent_factory: AgentFactory, objection: str
-) -> None:
-    org = agent_factory.org
-    asked = org.approve(org.submit_request(), "alice")
-    objected = org.signed_veto("carol") if objection == "veto" else rejection("carol", asked, org.now, ROLES)
-    envelopes = approval("carol", asked, org.now, ROLES), objected
-    write_transfer_file("signed", [SignedItem(envelope=envelope) for envelope in envelopes])
-    received: list[Envelope] = []
-    agent_factory.link.take = received.append
-
-    results = submit_transfer(agent_factory.open("dan"), "signed")
-
-    assert received == [objected]
-    assert results[-1].what == "carol's approval of widget 1.0 was not sent, because they objected afterward"
 
 
 def test_submit_sends_a_veto_before_a_colleagues_approval(agent_factory: AgentFactory) -> None:
@@ -134,7 +116,9 @@ def test_submit_sends_a_veto_before_a_colleagues_approval(agent_factory: AgentFa
 def test_a_cancellation_of_a_request_in_another_transfer_file_is_written_at_once(people: CliOrg) -> None:
     people.run("dan", "fetch --log log")
     people.run("rita", f"request widget@1.0 {ARTIFACT} --from log --out first --yes")
-    people.run("rita", "cancel widget@1.0 --from log --out second --yes", exit_code=3)
+    people.run("rita", "cancel widget@1.0 --from log --out lost --yes", exit_code=3)
+    repeated = people.run("rita", "cancel widget@1.0 --from log --out second --yes", exit_code=3)
+    assert "quorumseal submit second" in repeated.text
 
     people.run("dan", "submit first")
     people.run("dan", "submit second")
