@@ -42,6 +42,8 @@ _REASONS: Final = {
     "statement.quota extensions": "the signer had no deadline extensions left",
     "statement.repeated": "the same statement was already in the log",
     "request.target_files": "a pattern of one of the product's targets matched no file",
+    "proposal.unsigned": "it lacked required signatures, or counted one by a blocked key",
+    "proposal.stale expired": "it had already expired",
     "cosignature.not_needed": "its checkpoint is redundant or belongs to a different history",
 }
 
