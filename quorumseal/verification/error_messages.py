@@ -114,7 +114,7 @@ EXPLANATIONS: Final = (
       "status file, and for new approvals of older releases.")),
     ("release.held",
      "it matches the version or contents of {release}, which {organization} has put on hold until {until}",
-     "Ask {organization} for the reason, or verify again later with the latest status.json."),
+     "Ask {organization} for the reason, or verify again later with its latest bundle and status.json."),
     ("release.lapsed", "its emergency (break-glass) approval expired on {until}", _FULL_APPROVAL),
     ("release.lapsed", "its emergency (break-glass) approval is not valid under the latest policy",
      _FULL_APPROVAL),
