@@ -11,13 +11,14 @@ from playwright.sync_api import sync_playwright
 
 from auditor import report
 from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Rejection
 from quorumseal.rpc.transfer_files import write_transfer_file
 from tests.auditor.exception_history import eventful
 from tests.auditor.forced_entries import count_blocked_key
 from tests.auditor.harness import auditable_org, check, export_for_audit, run
 from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, OVERFLOWS, VIOLATIONS
 from tests.coordinator.dashboard.injection_strings import HOSTILE
-from tests.harness.documents import DAY, HOUR, need, revoked_keys, subject
+from tests.harness.documents import DAY, HOUR, names, need, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 
 pytestmark = pytest.mark.slow
@@ -248,3 +249,38 @@ def test_the_overview_says_that_it_counts_versions_and_not_requests() -> None:
     write_report(org)
 
     assert "1 version requested 1 approved 0 ended as rejected 0 ended as expired" in text_of("overview")
+
+
+def test_the_report_quotes_each_objection_apart_from_the_requesters_reason() -> None:
+    org = auditable_org()
+    request = org.submit_request(notes=org.request_notes("Faster startup."))
+    notes = org.decision_notes(why="<b>The tests fail.</b>")
+    org.declare(Rejection, "alice", request=request.digest, roles=names("engineering"), notes=notes)
+    org.veto("carol", "It has a backdoor.")
+    org.veto("dan", "Never request this.", version="2.0")
+
+    write_report(org)
+
+    objections = text_of("rejections")
+    assert re.search("alice rejected widget@1.0 .* <b>The tests fail.</b> .*carol vetoed", objections)
+    assert re.search("carol vetoed widget@1.0 .* It has a backdoor. .*dan vetoed", objections)
+    assert re.search("dan vetoed widget@2.0 .* Never request this.", objections)
+    assert "Faster startup." not in objections
+    assert "Requester's reason Faster startup." in text_of("widget@1.0")
+    assert "<b>The tests fail" not in REPORT.read_text(encoding="utf-8")
+
+
+def test_a_hold_is_described_as_active_until_it_is_lifted() -> None:
+    org = auditable_org()
+    org.release()
+    hold = org.ceremony_state_of(org.release(action="hold")).chain[-1].entry.digest
+    lifting = org.submit_request(lifts=frozenset({hold}))
+    write_report(org)
+    assert "but it is on hold" in text_of("widget@1.0")
+
+    org.approve(lifting)
+    org.cosign_checkpoint()
+    write_report(org)
+
+    assert "is on hold" not in text_of("widget@1.0")
+    assert "it was put on hold, until a later approval lifted the hold" in text_of("widget@1.0")
