@@ -153,15 +153,17 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
     is_from_this_log = bool(history.find(index_keys.head(head))) or head in since.inherited.places
     require(is_from_this_log, "log.fork")
     require(status.policy.digest in since.policy.lineage, "log.fork")
-    require(status.policy.digest == since.policy.digest, "status.stale")
+    require(is_complete(status, since, history), "status.stale")
 
     if witnessed := find_witnessed_status(known, history):
         has_witnessed_head = any(map(witnessed.entry.records_head, status.heads))
         require(has_witnessed_head, "status.stale")
 
-    # A status file can also include revocations that no witness has cosigned yet.
-    in_effect = {outcome for outcome in revocations_of(since, history) if _is_in_effect(outcome)}
-    require(in_effect <= status.revocations, "status.stale")
+
+def is_complete(status: VerifiedStatus, state: LogState, history: LogHistory) -> bool:
+    """Return whether a status file has the active policy and every revocation in effect, witnessed or not."""
+    in_effect = {outcome for outcome in revocations_of(state, history) if _is_in_effect(outcome)}
+    return status.policy.digest == state.policy.digest and in_effect <= status.revocations
 
 
 def _is_in_effect(outcome: Outcome) -> bool:

@@ -155,7 +155,11 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "a veto of approved files asks for no stop": Revert(
-        PlantedBug(_DutyFinder.for_approved_release, "self._stop_release(self._state.policy.persons)", "()"),
+        PlantedBug(
+            _DutyFinder.for_approved_release,
+            "yield from self._stop_release(self._state.policy.persons)\n    elif",
+            "pass\n    elif",
+        ),
         seed=198,
         failure="Dead end",
     ),

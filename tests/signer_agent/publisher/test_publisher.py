@@ -123,6 +123,18 @@ def test_the_conditions_are_checked_again_after_the_download(site: PublisherHarn
     assert site.outcomes(request) == ("started" if change == "split view" else "started refused")
 
 
+def test_no_command_gets_a_status_file_that_lacks_a_revocation_from_the_download(
+    site: PublisherHarness,
+) -> None:
+    site.release("0.1", "break-glass")
+    request = site.release()
+    site.link.during_download = lambda: site.release("0.1", action="revoke")
+    assert site.step()
+    join_worker()
+    assert site.ledger.read_text() == ""
+    assert site.outcomes(request) == "started failed"
+
+
 def test_no_command_runs_unless_its_started_receipt_is_in_the_log(site: PublisherHarness) -> None:
     site.release()
     site.link.take = lambda _: None
