@@ -2,7 +2,7 @@
 """Appends entries that an honest coordinator would refuse."""
 
 from quorumseal.kernel.statements import Request
-from tests.harness.documents import approval
+from tests.harness.documents import approval, rejection
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 
 
@@ -11,6 +11,11 @@ def force_approvals(org: InMemoryOrg, asked: Request, by: str = "alice carol") -
         org.force(
             "statement", approval(label, asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
         )
+    return asked
+
+
+def force_rejection(org: InMemoryOrg, asked: Request, by: str) -> Request:
+    org.force("statement", rejection(by, asked, org.now, ROLES).to_json(), asked)
     return asked
 
 
