@@ -17,8 +17,10 @@ import pytest
 
 import quorumseal
 from quorumseal.cli.main import main
+from quorumseal.rpc.transfer_files import read_transfer_file
 from tests.compatibility.freeze import freeze
 from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
+from tests.harness.clean_audit import check_audit_is_clean
 from tests.harness.consumer_dir import ConsumerDir
 from tests.harness.documents import approval
 from tests.harness.example_org import EVERY_ROLE, INITIAL_SIGNERS
@@ -115,6 +117,11 @@ def test_the_grpc_api_has_no_breaking_change(upgradable: Path) -> None:
     ]
     ended = subprocess.run(words, cwd=PROJECT, capture_output=True, text=True, check=False)
     assert ended.returncode == 0, ended.stdout + ended.stderr
+
+
+@pytest.mark.slow
+def test_the_audit_finds_no_violation_in_a_saved_log(upgradable: Path) -> None:
+    check_audit_is_clean(read_transfer_file(str(upgradable / "log.transfer")), at=soon_after(upgradable))
 
 
 @pytest.mark.slow

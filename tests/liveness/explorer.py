@@ -12,6 +12,7 @@ from quorumseal.record.next_steps import PendingAction
 from quorumseal.replay import ceremony_state, index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_store import LogHistory
+from tests.harness.clean_audit import check_audit_is_clean
 from tests.harness.documents import DAY
 from tests.harness.liveness_org import VERSIONS, Organization
 from tests.liveness.advice import Team
@@ -105,6 +106,10 @@ def _explore(seed: int, trace: list[str]) -> Outcome:
     # Releases can finish without some witnesses, but a change of witnesses is confirmed only by all of them.
     lagging = org.witnesses.intersection(agent.owner for agent in org.state.stops.lagging)
     assert not lagging, f"Stalled witness: the agents of {sorted(lagging)} never cosign."
+
+    # A false abort is the only entry that a history writes without the coordinator's state machine.
+    if History.abort_falsely.__name__ not in history.events:
+        check_audit_is_clean(org.export(), at=org.now)
     return Outcome(set(history.events), team.followed, team.waiting_witnesses, impossible)
 
 

@@ -10,6 +10,7 @@ from quorumseal.messages.work_forecast import effect_text, is_routine
 from quorumseal.policy.work_forecast import forecast_work
 from quorumseal.rules.release_validity import Validity
 from tests.coordinator.notifications.harness import Notifier
+from tests.harness.clean_audit import check_audit_is_clean
 from tests.harness.documents import MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.liveness_org import Organization, files_of
@@ -24,8 +25,10 @@ FETCH = "quorumseal fetch widget@1.0"
 
 
 @pytest.fixture
-def org() -> Organization:
-    return Organization(has_holders=False)
+def org() -> Iterator[Organization]:
+    org = Organization(has_holders=False)
+    yield org
+    check_audit_is_clean(org.export(), at=org.now)
 
 
 @pytest.fixture

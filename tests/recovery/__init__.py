@@ -4,7 +4,8 @@
 Each procedure in the manuals has its own tests, but real incidents overlap: a victim rotates her key before
 she notices the theft, or the database is lost while a witness is on vacation. For each seed, this test founds
 an organization, plays a random *history* of such events, and checks its invariants along the way.
-Every history ends with a split view, and with the recovery from it.
+Every history ends with a split view, and with the recovery from it. The audit must find no violation before
+the split view, and none after the recovery unless the restored log contains dishonest entries.
 
 * ``invariants`` lists the promises that must hold in every history.
 * ``model`` records what really happened. It imports nothing from the product and never reads the log, whose

@@ -30,6 +30,11 @@ def recover_from_split_view(organization: RecoveryScenario, view: SplitView) -> 
 
     _check_outcome_of_stop(organization, view, keeps_stop=keeps_stop)
 
+    # The branch without the stop always has padding. On a branch with a veto, the hostile coordinator has
+    # either aborted the request falsely or left it open, because ``compromising`` disables ``check_version``.
+    if keeps_stop and not view.stop.is_veto:
+        organization.audit_log()
+
 
 def _start_new_log(
     organization: RecoveryScenario, view: SplitView, uninformed: list[Member], *, keeps_stop: bool

@@ -56,6 +56,7 @@ def _play(organization: RecoveryScenario, *, ends_early: bool) -> None:
     _play_event(organization, events.release)
     _play_random_events(organization, before)
     if ends_early:
+        organization.audit_log()
         status_files.withhold_status_entries(organization)
         return
     _play_event(organization, deliveries.add_publisher_and_signing_host)

@@ -10,11 +10,13 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
+from coordinator.log.log_import import read_database
 from quorumseal.errors import ExitCode
 from quorumseal.kernel.status_file import open_status
 from quorumseal.replay.log_state import revocations_of
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
+from tests.harness.clean_audit import check_audit_is_clean
 from tests.harness.process_org import CommandResult
 from tests.harness.signed_elsewhere import check_no_alarm
 from tests.recovery.invariants import Invariant
@@ -173,6 +175,12 @@ class RecoveryScenario:
         )
         check_no_alarm(output)
         return output
+
+    def audit_log(self) -> None:
+        """Check that the audit finds no violation. This reads the database, so no agent learns anything."""
+        export = list(read_database(self.machines.coordinator.writer.storage))
+        check_audit_is_clean(export, at=datetime.now(UTC))
+        self._trace("The audit finds no violation.")
 
     # Founding and backups.
 

@@ -11,7 +11,8 @@ who has broken either Ed25519 and P-256, or ML-DSA (see ``hybrid_keys``). ``plan
 these attackers must find.
 
 ``image_target`` simulates the releases of a container image, and checks the delivery rules instead of the
-kernel: which attempts a publisher may make, and which image the tag ``latest`` names.
+kernel: which attempts a publisher may make, and which image the tag ``latest`` names. Only this
+simulation runs the coordinator's state machine, so only its log must also pass the audit.
 
 A failure prints its seed and the sequence of events. To replay it, call ``explore(play, [seed])``.
 """

@@ -22,6 +22,7 @@ from quorumseal.rules.delivery import (
 )
 from quorumseal.statements.image_file_split import digest_text
 from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt
+from tests.harness.clean_audit import check_audit_is_clean
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.liveness_org import IMAGE_TARGET, image_of
@@ -45,6 +46,7 @@ def play(story: RandomScenario) -> None:
         with suppress(QuorumsealError):
             event(simulation)
     simulation.run_publisher()
+    simulation.audit_log()
 
 
 class _Simulation:
@@ -59,6 +61,9 @@ class _Simulation:
         self._requests: dict[Release, Request] = {}
         self._builds: dict[str, str] = {}
         """The name of each image in the story, by its digest."""
+
+    def audit_log(self) -> None:
+        check_audit_is_clean(self._org.export(), at=self._org.now)
 
     # People
 
