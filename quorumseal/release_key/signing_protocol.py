@@ -114,8 +114,9 @@ def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) ->
         error_text = " ".join(words).removeprefix("✗ ")
         if not error_text:
             raise _failure(f"failed with exit code {exit_code}")
-        detail = visible(error_text, limit=_MAX_ERROR_CHARS)
-        raise _failure(f"reported: {detail}")
+        # A straight apostrophe would end the quotation.
+        detail = visible(error_text.replace("'", "\N{RIGHT SINGLE QUOTATION MARK}"), limit=_MAX_ERROR_CHARS)
+        raise _failure(f"reported: '{detail}'")
 
     try:
         return read_file(stdout.strip(), reply)

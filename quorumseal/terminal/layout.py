@@ -66,8 +66,11 @@ def _width(stream: TextIO, environment: Mapping[str, str]) -> int:
 
 
 GAP: Final = "  "
-_QUOTED: Final = re.compile(r"(?<!\w)'[^']+'" + ('|"[^"]+"' if sys.platform == "win32" else ""))
-"""Matches quoted untrusted text. If it were wrapped, part of it could look like Quorumseal's own output."""
+QUOTE_BAR: Final = "│ "
+_IN_SINGLE_QUOTES: Final = r"""(?<!\w)'(?:'"'"'|[^'])*(?:'|$)"""
+"""This accepts a shell's spelling of an apostrophe, and a quotation whose end was cut off."""
+_QUOTED: Final = re.compile(_IN_SINGLE_QUOTES + ('|"[^"]+"' if sys.platform == "win32" else ""))
+"""Matches quoted untrusted text."""
 _PROTECTED_SPACE: Final = "\0"
 _MIN_VALUE_WIDTH: Final = 8
 
@@ -80,8 +83,12 @@ def columns(text: str) -> int:
     return len(text) if text.isascii() else sum(map(_columns_of, text))
 
 
-def wrap(text: str, width: int) -> list[str]:
-    """Wrap text into lines of at most ``width`` columns, breaking between words where possible."""
+def wrap(text: str, width: int, *, mark: str = QUOTE_BAR) -> list[str]:
+    """Wrap text into lines of at most ``width`` columns, breaking between words where possible.
+
+    A quotation counts as one word. If it needs several lines, each further line starts with ``mark``.
+    Otherwise, its author could choose the line breaks, and imitate Quorumseal's own output.
+    """
     if columns(text) <= width:
         return [text]
 
@@ -96,7 +103,10 @@ def wrap(text: str, width: int) -> list[str]:
 
         if line:
             lines.append(line)
-        *full_lines, line = break_word(word, width)
+        first, *rest = break_word(word, width)
+        if rest and _QUOTED.search(word):
+            rest = [mark + part for part in break_word("".join(rest), width - len(mark))]
+        *full_lines, line = first, *rest
         lines += full_lines
 
     if line or not lines:

@@ -115,7 +115,8 @@ def shell_quote(text: str) -> str:
 
 
 def _quote_for_unix(text: str) -> str:
-    if _escape(text) == text:
+    # Unlike other shells, fish interprets a backslash inside single quotes.
+    if _escape(text) == text and "\\" not in text:
         return shlex.quote(text)
     return _ansi_c_quote(text)
 
@@ -147,9 +148,9 @@ def quote_untrusted_name(text: str) -> str:
 
 
 def _escape_byte(byte: int) -> str:
-    if byte in b"\\'":
-        return f"\\{chr(byte)}"
-    return chr(byte) if 0x20 <= byte <= 0x7E else f"\\x{byte:02x}"
+    # A shell without ANSI-C quoting, such as dash, would end the quotation even at an escaped apostrophe.
+    is_plain = 0x20 <= byte <= 0x7E and byte not in b"\\'"
+    return chr(byte) if is_plain else f"\\x{byte:02x}"
 
 
 def visible(text: str, *, limit: int = MAX_UNTRUSTED_CHARS) -> str:

@@ -6,14 +6,13 @@ attacker with one administrator's key would propose such a line for their malwar
 can therefore sign a changed list without having its content, and other lines never displace a ``kept`` line.
 """
 
-import json
 from collections import Counter
 from collections.abc import Mapping, Sequence, Set
 from contextlib import suppress
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError, quoted
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
@@ -31,7 +30,9 @@ from signer_agent.replica.errors import explain
 from signer_agent.signing.pending_proposals import open_proposals
 
 _MAX_SHOWN_CHARS: Final = 2000
-"""How much text the lines with one severity may have before they are summarized. Names can be very long."""
+"""How much text the lines with one severity may have before they are summarized."""
+_MAX_FIELD_CHARS: Final = 140
+"""A wheel's name fits. A longer field could be padding that scrolls the policy's other changes away."""
 _CHANGES: Final = {
     (None, Label.KEPT): (Severity.WARNING, "Allow without approval (kept)"),
     (Label.BAD, Label.KEPT): (Severity.WARNING, "Allow a known incident (bad becomes kept)"),
@@ -56,9 +57,10 @@ class _Change(NamedTuple):
     name: str
     fingerprint: str
 
-    @property
-    def text(self) -> str:
-        return f"{self.verb}: {json.dumps(self.name)} at {json.dumps(self.location)}, {self.fingerprint}"
+    def describe(self, *, limit: int) -> str:
+        name = quoted(self.name, limit=limit)
+        location = quoted(self.location, limit=limit)
+        return f"{self.verb}: {name} at {location}, {self.fingerprint}"
 
 
 def shipped_of(policy: Policy) -> str:
@@ -131,17 +133,19 @@ def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: M
 
     locations = {target.location for target in require_settings(policy).targets or ()}
     all_lines: list[str] = []
-    is_summarized = False
+    is_shortened = False
     for severity in Severity.FACT, Severity.WARNING:  # The warnings come last, next to the prompt.
         group = [change for change in changes if change.severity is severity]
-        lines = [change.text for change in group]
-        all_lines = lines + all_lines  # In the file, the warnings come first.
+        full_lines = [change.describe(limit=MAX_SHIPPED_BYTES) for change in group]
+        all_lines = full_lines + all_lines  # In the file, the warnings come first.
+
+        lines = [change.describe(limit=_MAX_FIELD_CHARS) for change in group]
         if sum(map(len, lines)) > _MAX_SHOWN_CHARS:
             lines = _summarize(group, locations)
-            is_summarized = True
+        is_shortened |= lines != full_lines
         draw_marked(screen, severity, lines)
 
-    if is_summarized:
+    if is_shortened:
         file = str(agent.home.directory / "shipped-changes.txt")
         replace_file(file, "".join(f"{line}\n" for line in all_lines).encode())
         screen.command("Read every changed line before you sign:", f"less {shell_quote(file)}")

@@ -158,7 +158,7 @@ def test_a_key_is_shown_with_its_kind_and_with_control_characters_escaped() -> N
     assert key_text(key("bob/stick")).endswith("(security key)")
     assert "(passkey at https://" in key_text(key("bob/phone"))
     odd = Key(scheme="odd", public="", application="\x1b[2J")
-    assert key_text(odd) == f"{fingerprint(odd)} (unusable: odd ⟨U+001B⟩[2J)"
+    assert key_text(odd) == f"{fingerprint(odd)} (unusable: 'odd \\x1b[2J')"
 
 
 def test_keys_are_listed_with_their_owners() -> None:

@@ -121,6 +121,7 @@ def test_nothing_is_drawn_over_a_credential_helper(
         raise KeyboardInterrupt
 
     monkeypatch.setattr("quorumseal.keys.kms.read_kms_public_key", Mock())
+    monkeypatch.setenv("VAULT_ADDR", "https://vault.acme.example")
     monkeypatch.setattr(blocking_call, prompt)
     with busy_terminal() as terminal, pytest.raises(KeyboardInterrupt):
         log_in()

@@ -6,6 +6,8 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable
+from itertools import product
+from pathlib import Path
 from unicodedata import bidirectional, category, normalize
 
 import pytest
@@ -196,6 +198,7 @@ def test_a_shell_quoted_name_is_printable_and_bash_reads_it_back_unchanged() -> 
         "widget.tar.gz",
         "two words",
         "it's",
+        "back\\slash",
         "$(id) `id`",
         "a\nb\x1b[2J\\'",
         "p\u0430y",
@@ -209,3 +212,25 @@ def test_a_shell_quoted_name_is_printable_and_bash_reads_it_back_unchanged() -> 
         ["bash", "-c", f"printf '%s\\0' {words}"], capture_output=True, check=True
     ).stdout
     assert printed.split(b"\0")[:-1] == list(map(os.fsencode, names))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shell", ["bash", "dash", "zsh", "fish"])
+def test_no_shell_runs_a_part_of_a_quoted_name(shell: str, tmp_path: Path) -> None:
+    if not shutil.which(shell):
+        pytest.skip(f"quoting of names, for lack of {shell}")
+
+    # The first character decides between the two styles of quoting.
+    escapes = ["".join(marks) for length in range(4) for marks in product("\\'\"", repeat=length)]
+    names = [f"{start}{escape};echo >ran;#" for start in "a\x01" for escape in escapes]
+    for number, name in enumerate([*names, "$(echo >ran)", "`echo >ran`", "(echo >ran)"]):
+        (tmp_path / f"{number}.command").write_text(f"echo {shell_quote(name)}\n")
+
+    # A syntax error is harmless, but ends the shell, so each command gets a shell of its own.
+    script = f'for file in *.command; do {shell} "$file"; done'
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path)}
+    done = subprocess.run(
+        ["sh", "-c", script], cwd=tmp_path, env=environment, capture_output=True, check=False
+    )
+    assert b"a;echo >ran;#\n" in done.stdout
+    assert not (tmp_path / "ran").exists()

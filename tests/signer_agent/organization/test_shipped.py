@@ -57,22 +57,30 @@ def test_the_review_warns_of_every_shipped_list_change_that_allows_an_unapproved
         "bob", propose(people, list_of(same="kept", excused="kept", found="bad", new="kept", evil="bad"))
     ).text
     for line in (
-        '! Allow without approval (kept): "new"',
-        '! Allow a known incident (bad becomes kept): "excused"',
-        '! Forget an incident (bad is removed): "forgotten"',
-        '· Acknowledge an incident (bad): "evil"',
-        '· Acknowledge an incident (kept becomes bad): "found"',
-        '· Stop allowing (kept is removed): "dropped"',
+        "! Allow without approval (kept): 'new'",
+        "! Allow a known incident (bad becomes kept): 'excused'",
+        "! Forget an incident (bad is removed): 'forgotten'",
+        "· Acknowledge an incident (bad): 'evil'",
+        "· Acknowledge an incident (kept becomes bad): 'found'",
+        "· Stop allowing (kept is removed): 'dropped'",
     ):
-        assert f'{line} at "{LOCATION}", {HASH}' in shown
+        assert f"{line} at '{LOCATION}', {HASH}" in shown
     assert "! Change shipped.txt" in shown
-    assert '"same"' not in shown
+    assert "'same'" not in shown
     assert "less " not in shown
 
 
 def test_an_item_name_in_the_shipped_list_review_cannot_escape_its_quotes(people: CliOrg) -> None:
-    shown = people.run("bob", propose(people, list_of(**{'1" at "npm:toy': "kept"}))).text
-    assert f'"1\\" at \\"npm:toy" at "{LOCATION}"' in shown
+    shown = people.run("bob", propose(people, list_of(**{"1' at 'npm:toy": "kept"}))).text
+    assert rf"'1\x27 at \x27npm:toy' at '{LOCATION}'" in shown
+
+
+def test_a_padded_name_is_shortened_on_the_screen_and_saved_in_full(people: CliOrg) -> None:
+    name = f"widget{' ' * 900}end"
+    shown = people.run("bob", propose(people, list_of(**{name: "kept"})))
+    assert f"...' at '{LOCATION}', {HASH}" in shown.text
+    assert " end'" not in shown.text
+    assert name in Path(shown.out.split("less ")[1].split()[0]).read_text()
 
 
 @pytest.mark.parametrize("served", [None, list_of(harmless="bad")], ids=["withheld", "replaced"])

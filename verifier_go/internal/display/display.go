@@ -54,11 +54,14 @@ func Age(age time.Duration) string {
 	return "less than 2 hours"
 }
 
+// A quotation counts as one word, so that its line always has the opening quotation mark.
+var wordPattern = regexp.MustCompile(`(?:"(?:\\.|[^"\\])*"|[^ ])*`)
+
 // Wrap joins lines and wraps them at spaces, because a terminal would break them in the middle of a word.
 func Wrap(lines []string) string {
 	var wrapped []string
 	for _, line := range lines {
-		words := strings.Split(line, " ")
+		words := wordPattern.FindAllString(line, -1)
 		filled := words[0]
 		for _, word := range words[1:] {
 			if len([]rune(filled+" "+word)) > columns {
