@@ -12,11 +12,13 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from signer_agent.inspection.diff import reading
 from signer_agent.inspection.formats import artifact, tar_archive, zip_archive
+from tests.signer_agent.inspection.archives import entry
 from tests.signer_agent.inspection.differential import installers
 from tests.signer_agent.inspection.differential.generator import (
     COMPRESSIONS,
@@ -146,7 +148,40 @@ def test_general_programs_unpack_only_the_listed_files_of_an_accepted_archive(
     successes, holes = run_unpackers(tmp_path, islice(filter(is_accepted, generate(kind)), wanted))
     print(dict(successes), *holes, sep="\n")  # noqa: T201 - the campaign reports its counts
     assert holes == []
+    if kind not in ("tar", "jar"):
+        del successes["BusyBox"]  # Debian's build does not detect compression, so only a polyglot succeeds.
     assert min(successes.values()) >= wanted // 2, "a program that always fails would pass otherwise"
+
+
+def with_random_checksum(random: Random) -> bytes:
+    """Return the start of a gzip file, which is a tar header if a reader finds its sum in the checksum."""
+    header = bytearray(entry("w/a"))
+    header[:3] = b"\x1f\x8b\x08"
+    header[148:156] = b" " * 8
+    excess = sum(memoryview(header).cast("b")) - (total := random.choice([0, -2, 700]))
+    balance = b"\x80" * (excess // 128) + bytes([-(excess % 128) & 0xFF])
+    header[345 : 345 + len(balance)] = balance
+
+    number = b"%o" % random.choice([total, sum(header)])
+    text = random.choice([b"", b" ", b"\t", b"+", b" +", b"\0"]) + random.choice([number, b""])
+    text += random.choice([b"\0", b" ", b"x"]) + b"x" * 7
+    binary = random.choice([b"\x80", b"\xff"]) + random.randbytes(3) + total.to_bytes(4, signed=True)
+    header[148:156] = random.choice([text[:8], text[:8], binary])
+    return bytes(header)
+
+
+@NEEDS_UNPACKERS
+def test_every_checksum_that_busybox_accepts_makes_a_file_a_tar_archive(
+    tmp_path: Path, count: Callable[..., int]
+) -> None:
+    accepted = []
+    for seed in range(count(200, deep=2000)):
+        header = with_random_checksum(Random(seed))
+        (tmp_path / "w.tar").write_bytes(header + bytes(1024))
+        if installers.unpack('busybox tar tf "$1"', tmp_path / "w.tar", tmp_path / str(seed)):
+            accepted.append(header)
+    assert any(header[148:149] == b"+" for header in accepted)
+    assert [header[148:156] for header in accepted if not tar_archive.is_tar(header)] == []
 
 
 @NEEDS_UNPACKERS
