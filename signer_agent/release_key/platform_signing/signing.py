@@ -97,10 +97,15 @@ def sign_platform_files(
             open_sign_request(sign_request, directory, key.public, at=clock())
             _count_attempt(directory, request)
             log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
+            variables = {
+                "QUORUMSEAL_PRODUCT": request.product,
+                "QUORUMSEAL_VERSION": request.version,
+                "QUORUMSEAL_FILES": scratch,
+            }
             for name, copy in copies.items():
-                run_script(script, str(copy), name, request, log)
+                run_script(script, str(copy), name, variables, log)
             for image in images:
-                run_script(script, image, image, request, log)
+                run_script(script, image, image, variables, log)
 
         try:
             results = [result for name, copy in copies.items() for result in _find_results(name, copy)]
@@ -204,14 +209,15 @@ def open_log(directory: Path) -> IO[str]:
     return open(directory / LOG_NAME, "a", 1, "utf-8", opener=lambda path, flags: os.open(path, flags, 0o600))
 
 
-def run_script(script: Path, argument: str, name: str, request: Request, log: IO[str]) -> None:
+def run_script(script: Path, argument: str, name: str, variables: Mapping[str, str], log: IO[str]) -> None:
     """Run the signing script once, and raise ``UserFacingError`` if it fails or times out.
 
     Args:
         argument: The path of the file to sign, or the reference of the image to sign.
         name: The artifact's name, for use in the log and in error messages.
+        variables: The environment variables that describe the release.
     """
-    environment = os.environ | {"QUORUMSEAL_PRODUCT": request.product, "QUORUMSEAL_VERSION": request.version}
+    environment = {**os.environ, **variables}
     command = [str(script.absolute()), argument]
 
     log.write(f"signing {name}\n")

@@ -90,7 +90,7 @@ FORMATS = (
     ),
     PackageFormat(
         name="JAR",
-        programs=f"jarsigner keytool jar {IN_TOKEN}",
+        programs=f"jarsigner keytool jar unzip {IN_TOKEN}",
         keys=(AUTHORITY, TOKEN, JAVA_TRUST),
         build="echo hello >hello; jar --create --file ../dist/widget.jar hello",
         verify="jarsigner -verify -strict -keystore ../signing/trusted.p12 -storepass public widget.jar",
