@@ -2,6 +2,7 @@
 """Tests the options and the JSON output of ``quorumseal monitor``."""
 
 import json
+import os
 
 import pytest
 
@@ -70,6 +71,21 @@ def test_a_damaged_or_unwritable_cache_changes_no_result(world: MonitorHarness) 
     cache.rmdir()
     cache.touch()
     world.expect()
+
+
+@pytest.mark.parametrize("hours", [13, -1], ids=["old", "dated in the future"])
+def test_a_tarball_that_was_replaced_under_its_hash_is_noticed_when_the_cache_expires(
+    world: MonitorHarness, hours: int
+) -> None:
+    registry = world.start("npm", "1.0.0")
+    world.expect()
+    registry.overrides["/tarballs/1.0.0"] = Page(b"other bytes")
+    world.expect()
+
+    (entry,) = (world.directory / "monitor-cache").iterdir()
+    written_at = entry.stat().st_mtime - hours * 3600
+    os.utime(entry, (written_at, written_at))
+    assert "does not match the registry's own digest" in world.run(exit_code=7).text
 
 
 def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarness) -> None:
