@@ -6,6 +6,7 @@ its public key. Every signature is verified against that public key, so the serv
 key. The service's error messages are never shown, because they could contain an access token.
 """
 
+import os
 import re
 import select
 import sys
@@ -19,6 +20,7 @@ from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingErro
 from quorumseal.platforms.support import check_unix
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.system.files import read_bytes
+from quorumseal.system.http_client import parse_http_url
 from quorumseal.system.libraries import missing_library_error
 from quorumseal.terminal.status_line import STATUS_LINE
 from quorumseal.terminal.untrusted_text import shell_quote, visible
@@ -66,6 +68,7 @@ class KmsKey:
         check_unix("Signing with a key management service")
         self.public = read_kms_public_key(source)
         self._uri, _, self._file = source.partition("#")
+        read_vault_variables(source)
         self._child: Popen[bytes] | None = None
         self._lock = threading.Lock()
         self.sign(_PROBE)  # Detect an unusable key now, before starting any work that needs a signature.
@@ -128,6 +131,24 @@ class KmsKey:
             if re.search(pattern, error):
                 return UserFacingError("key.kms", f"{subject} {problem}", next_step)
         return UserFacingError("key.kms", f"{subject} did not sign: {visible(error)}", _DIAGNOSE)
+
+
+def read_vault_variables(source: str) -> dict[str, str]:
+    """Return the environment variables that say where a key's Vault is. None of them contains a secret.
+
+    Raises:
+        UserFacingError: If the key is in Vault, but no address is set. The library would then send the token
+            without TLS to a local port, on which any user can listen.
+    """
+    if not source.startswith("hv:"):
+        return {}
+
+    try:
+        parse_http_url(os.environ.get("VAULT_ADDR", ""))
+    except ValueError:
+        reason = "The key is in Vault, but VAULT_ADDR is not set to a URL without a user name"
+        raise UserFacingError("key.kms", reason, "Set VAULT_ADDR for this command or service.") from None
+    return {name: os.environ[name] for name in ("VAULT_ADDR", "VAULT_CACERT") if name in os.environ}
 
 
 def read_kms_public_key(source: str) -> PublicKey:

@@ -132,9 +132,21 @@ def test_signing_recovers_after_vault_is_unsealed_and_its_token_is_renewed(
     key.public.verify(key.sign(b"release"), b"release")
 
 
+@pytest.mark.parametrize("address", [None, "", f"https://alice:{TOKEN}@vault.acme.example"])
+def test_a_vault_key_is_refused_without_an_address_that_may_be_printed(
+    monkeypatch: pytest.MonkeyPatch, address: str | None
+) -> None:
+    monkeypatch.delattr(kms, "Popen")  # The token must not be sent anywhere.
+    monkeypatch.delenv("VAULT_ADDR", raising=False)
+    if address is not None:
+        monkeypatch.setenv("VAULT_ADDR", address)
+    assert "VAULT_ADDR is not set" in error_of(source_of("hv:ci/1"))
+
+
 @pytest.mark.slow
 def test_an_unreachable_kms_is_reported_as_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("VAULT_ADDR", f"http://alice:{TOKEN}@{free_address()}")
+    monkeypatch.setenv("VAULT_ADDR", f"http://{free_address()}")
+    monkeypatch.setenv("VAULT_TOKEN", TOKEN)
     assert "cannot be reached" in error_of(source_of("hv:ci/1"))
 
 

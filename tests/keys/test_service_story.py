@@ -62,6 +62,8 @@ def test_a_release_key_in_vault_signs_only_after_vault_is_unsealed(
     (public := team.computer("keeper") / "release-1.pem").write_text(vault.make_key("story-release"))
     create = "release-key create --product widget --trust trust.json --key hv:story-release/1#release-1.pem"
     setup = team.run("keeper", f"{create} --json").json["release_key"]
+    assert f'command = ["env", "VAULT_ADDR={vault.environment["VAULT_ADDR"]}", ' in setup["settings"]
+    assert vault.environment["VAULT_TOKEN"] not in setup["settings"]
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
         file.write(f"\n{setup['settings']}")
     present = team.run("alice", "policy show --toml").out
