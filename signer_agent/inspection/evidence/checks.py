@@ -3,8 +3,9 @@
 
 A signer's agent computes the outcome of each check, so a signer cannot merely declare that the checks passed.
 A check passes only if every artifact is covered by a passing report that is not empty. A vulnerability scan
-must also be recent. If there are several reports, the worst outcome applies. A file that is withheld or
-unreadable prevents both checks from passing, because it could be the report that fails.
+must also be recent. If there are several reports, the worst outcome applies, but a test report in which
+nothing happened is ignored. A file that is withheld or unreadable prevents both checks from passing, because
+it could be the report that fails.
 
 This module also turns the parsed evidence into findings. Anyone can write a report, so a passing report is
 shown as the requester's claim and never as verified.
@@ -25,7 +26,14 @@ _MAX_CLOCK_DIFFERENCE: Final = timedelta(days=1)
 _MAX_DETAILS: Final = 20
 
 Artifacts = Mapping[str, frozenset[str]]
-"""Maps each artifact's name to the digests by which a report may identify it: SHA-256, or SHA-512 for npm."""
+"""Maps each artifact's name to the digests by which a report may identify it: SHA-256, or SHA-512 for npm.
+
+A scan may also identify a platform of an image by the result of ``name_in_index``.
+"""
+
+
+def name_in_index(index_digest: str, platform: str) -> str:
+    return f"{index_digest} for {platform}"
 
 
 class CheckOutcome(StrEnum):
@@ -51,6 +59,10 @@ def evaluate_check(
 ) -> CheckResult:
     """Return the result of the ``tests`` check or the ``vulnerabilities`` check."""
     reports = evidence.of_kind(check)
+    if check is EvidenceKind.TESTS and count_tests(evidence):
+        # Maven and Gradle write a report for each class, even if none of its tests ran.
+        reports = [report for report in reports if report.count or report.has_failures]
+
     has_attached_sbom = any(report.count for report in evidence.of_kind(EvidenceKind.OTHER))
     has_sbom = has_attached_sbom or evidence.has_released_sbom
     results = [_evaluate_report(report, artifacts, at, has_sbom=has_sbom) for report in reports]
@@ -73,7 +85,7 @@ def _evaluate_report(
     text = report.text
     if report.about and not names_an_artifact:
         outcome = CheckOutcome.FAIL
-        text = f"the report names no file of this release by its hash: {text}"
+        text = f"{report.file} names no file of this release by its hash: {text}"
     elif report.passed is None:
         outcome = CheckOutcome.UNKNOWN
     elif not report.passed:
@@ -108,8 +120,14 @@ def _list_gaps(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[
     if not all(report.about for report in reports):
         return []
 
-    about = frozenset[str]().union(*(report.about for report in reports))
-    return [f"no report covers {name}" for name, digests in artifacts.items() if not about & digests]
+    covered = set[str]()
+    for report in reports:
+        covered |= report.about | {name_in_index(digest, report.platform) for digest in report.about}
+
+    gaps = [f"no report covers {name}" for name, digests in artifacts.items() if not covered & digests]
+    if gaps and any(report.platform for report in reports):
+        gaps[0] += ". A scan covers at most one platform, so ask for a scan of each platform's digest"
+    return gaps
 
 
 def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:

@@ -3,7 +3,8 @@
 
 import codecs
 import hashlib
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -35,6 +36,7 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float, has_sbom: bool) 
     if not (inputs.evidence or earlier or inputs.checks & INSPECTED_CHECKS):
         return InspectionResult()  # Returning early avoids the cost of importing the parsers.
 
+    from signer_agent.inspection.evidence.checks import name_in_index
     from signer_agent.inspection.evidence.files import write_claims
 
     for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
@@ -43,7 +45,15 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float, has_sbom: bool) 
     files = _load(inputs.evidence)
     digests = {file.name: _find_digests(file) for file in inputs.artifacts}
     # Nobody tests or scans an SBOM, so reports need not cover it.
-    tested = {file.name: digests[file.name] for file in inputs.artifacts if not file.is_sbom} or digests
+    tested = {file.name: digests[file.name] for file in inputs.artifacts if not file.is_sbom} or dict(digests)
+    for index, artifact, platform_names in _list_platforms(inputs):
+        # A build produces every platform of its index, but a scan reads only one. An index has no files of
+        # its own, so it needs no scan besides those of its platforms.
+        index_digest = f"sha256:{index.sha256}"
+        tested[index.name] |= digests[artifact.name]
+        tested[artifact.name] |= {name_in_index(index_digest, name) for name in platform_names}
+        digests[artifact.name] |= {index_digest}
+
     try:
         read = partial(write_claims, inputs, files, _load(earlier), tested, has_sbom=has_sbom)
         answer = run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
@@ -77,6 +87,28 @@ def _list_claimed_checks(findings: Sequence[Finding]) -> set[str]:
     """Return the checks that passed according to the sandboxed process, among those that it decides."""
     claimed = {finding.code for finding in findings if finding.severity is Severity.CLAIM}
     return claimed & (INSPECTED_CHECKS - {PROVENANCE, SBOM_CHECK})
+
+
+def _list_platforms(inputs: InspectionInput) -> Iterator[tuple[LocalFile, LocalFile, list[str]]]:
+    """Yield the index and the artifact of each platform, with the names that fit no other platform there.
+
+    An image has platforms only if the registry has confirmed that its index lists exactly the requested ones.
+    """
+    artifacts = {file.name: file for file in inputs.artifacts}
+    for image in inputs.images:
+        index = artifacts[image.name]
+        names = {platform.name: _list_short_names(platform.name) for platform in image.platforms}
+        uses = Counter(name for short_names in names.values() for name in short_names)
+        for platform, short_names in names.items():
+            artifact = artifacts.get(f"{image.name}/{platform.replace('/', '-')}")
+            if artifact and artifact.uri == index.uri:  # An image without an index has no such artifact.
+                yield index, artifact, [name for name in short_names if uses[name] == 1]
+
+
+def _list_short_names(platform: str) -> set[str]:
+    """Return a platform's name without and with its variant, such as ``linux/arm`` and ``linux/arm/v7``."""
+    parts = platform.split("/")
+    return {"/".join(parts[:2]), "/".join(parts[:3])}
 
 
 def _load(files: Sequence[LocalFile]) -> dict[str, bytes | None]:

@@ -62,7 +62,9 @@ def read_file(data: bytes) -> list[EvidenceReport]:
         UnreadableEvidenceError: The file is malformed, ambiguous, or exceeds a limit.
     """
     beginning = data[:_MAX_SPACE_CHARS].removeprefix(b"\xef\xbb\xbf").lstrip()
-    if beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe")):  # The last two are UTF-16 byte order marks.
+    is_html = beginning.lower().startswith(b"<!doctype html")  # In lowercase, this would be malformed XML.
+    is_xml = beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe"))  # The last two are byte order marks.
+    if is_xml and not is_html:
         return [_limit(read_junit(data))]
     if not beginning.startswith(b"{"):
         return [EvidenceReport(topic=EvidenceKind.OTHER)]

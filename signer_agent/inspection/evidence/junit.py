@@ -87,6 +87,7 @@ class _Tests:
 
     def report(self) -> EvidenceReport:
         failures = len(self.failed) + self.other_failures
+        has_failures = failures > 0 or self.claims_failures
         ran = self.count - self.skipped
         text = f"{count_text(ran, 'test')} ran, {failures} failed, {self.skipped} skipped"
         if self.claims_failures and not failures:
@@ -95,7 +96,8 @@ class _Tests:
         return EvidenceReport(
             topic=EvidenceKind.TESTS,
             text=text,
-            passed=ran > 0 and not failures and not self.claims_failures,
+            passed=ran > 0 and not has_failures,
+            has_failures=has_failures,
             count=ran,
             made_at=read_time(self.timestamp),
             details=tuple(f"failed: {name}" for name in self.failed),

@@ -54,6 +54,8 @@ _EXTENSION: Final = "1.3.6.1.4.1.57264.1."
 _MAX_REASON_CHARS: Final = 120
 _ANY_TAG: Final = "refs/tags/*"
 """The default if the policy names no ref. Branches are excluded because any member can push a branch."""
+_PULL_REQUEST_TRIGGERS: Final = ("pull_request", "merge_request", "external_pull_request")
+_PULL_REQUEST_REFS: Final = ("refs/pull/", "refs/merge-requests/")
 _RUNNER = "11"
 _REPOSITORY = "12"
 _COMMIT = "13"
@@ -198,8 +200,8 @@ def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -
 
     # 3. It must have built a ref that the policy allows.
     ref = build[_REF]
-    if build[_TRIGGER].startswith("pull_request") or ref.startswith("refs/pull/"):
-        raise ProvenanceError("built for a pull request, which anyone can open")
+    if build[_TRIGGER].startswith(_PULL_REQUEST_TRIGGERS) or ref.startswith(_PULL_REQUEST_REFS):
+        raise ProvenanceError("built for a pull request or a merge request, which anyone can open")
     if not _is_ref_named(ref, allowed_refs or _ANY_TAG):
         allowed = _describe_ref(allowed_refs) if allowed_refs else "tags"
         raise ProvenanceError(

@@ -31,10 +31,14 @@ class EvidenceReport(Frozen):
     """A one-line summary of a test report or a scan."""
     passed: bool | None = None
     """Whether the report passes when considered alone, or None if it is inconclusive."""
+    has_failures: bool = False
+    """Whether a test report lists a failure. A report without one does not pass either if no test ran."""
     count: int = 0
     """The number of tests, packages, or findings. A scan that lists none may not have examined anything."""
     about: frozenset[str] = frozenset()
     """Digests of the artifacts that the report names: ``sha256:…``, ``sha512:…`` or ``OTHER_DIGEST``."""
+    platform: str = ""
+    """The platform that a scan read, such as ``linux/arm64``, if the scan gives only its index's digest."""
     made_at: datetime | None = None
     """When the tests ran or, for a scan, when its vulnerability database was built."""
     details: tuple[str, ...] = ()

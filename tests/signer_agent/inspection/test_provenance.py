@@ -120,6 +120,24 @@ def test_a_build_of_a_tag_passes_unless_the_policy_names_others(monkeypatch: pyt
         assert "the policy only allows releases from" in refused(GITHUB, source=REPOSITORY + named)
 
 
+@pytest.mark.parametrize(
+    "claims",
+    [
+        {provenance._TRIGGER: "pull_request_target"},
+        {provenance._TRIGGER: "merge_request_event"},
+        {provenance._TRIGGER: "external_pull_request_event"},
+        {provenance._REF: "refs/pull/1/merge"},
+        {provenance._REF: "refs/merge-requests/1/head"},
+    ],
+)
+def test_a_build_for_a_pull_request_or_a_merge_request_is_refused(
+    monkeypatch: pytest.MonkeyPatch, claims: dict[str, str]
+) -> None:
+    read = provenance._read_certificate
+    monkeypatch.setattr(provenance, "_read_certificate", lambda bundle: {**read(bundle), **claims})
+    assert "which anyone can open" in refused(GITHUB, source=f"{REPOSITORY}@refs/*")
+
+
 def test_provenance_of_other_bytes_is_refused() -> None:
     assert "files that are not in this release" in refused(GITHUB, digest=OTHER_DIGEST)
 

@@ -48,6 +48,7 @@ def read(document: object) -> EvidenceReport:
         (b"<testsuite><error/></testsuite>", TESTS, False, "0 tests ran, 1 failed, 0 skipped"),
         (b"<html/>", EvidenceKind.OTHER, None, ""),
         (b"<!DOCTYPE html><html><br></html>", EvidenceKind.OTHER, None, ""),
+        (b"<!doctype html><html><br></html>", EvidenceKind.OTHER, None, ""),
         (b"%PDF-1.7", EvidenceKind.OTHER, None, ""),
         ({"payloadType": "application/json", "payload": "?"}, EvidenceKind.OTHER, None, ""),
         (GRYPE, SCAN, True, "no known vulnerabilities"),

@@ -28,6 +28,7 @@ from tests.harness.documents import (
 )
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
 from tests.harness.keys import key
+from tests.signer_agent.inspection.sample_sboms import cyclonedx
 
 pytestmark = pytest.mark.slow
 
@@ -537,3 +538,19 @@ def test_a_requester_learns_before_signing_that_the_evidence_prevents_approval(
     text = people.refused("alice", f"request widget@1.0 {ARTIFACT} {option}", "no").text
     assert ("cannot be approved, because it has no passing evidence for provenance" in text) == is_impossible
     assert ("or with --waive provenance" in text) == is_impossible
+
+
+@pytest.mark.parametrize(
+    ("failed", "remedy"),
+    [("sbom", "--sbom FILE."), ("sbom tests", "--evidence FILE for each passing report and --sbom FILE.")],
+)
+def test_the_remedy_for_a_failed_check_names_its_option(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, failed: str, remedy: str
+) -> None:
+    quorum = (need("engineering"), need("security", checks="sbom tests"))
+    people.org.change(rules=(rule("release", quorum, ROLES),))
+    inspection = InspectionResult(failed=names(failed))
+    monkeypatch.setattr("signer_agent.review.review.inspect_release", lambda *_: inspection)
+    people.build(cyclonedx(), "empty.cdx.json")
+    text = people.refused("alice", f"request widget@1.0 {ARTIFACT} --sbom empty.cdx.json", "no").text
+    assert f"Request it with {remedy}" in text
