@@ -21,10 +21,15 @@ stop() { # EXIT_CODE MESSAGE
     exit "$1"
 }
 
+download() { # NAME FILE
+    curl --fail --silent --show-error --globoff --location --max-time 30 --url "${PUBLISHED%/}/${1//+/%2B}" |
+        head -c $((64 << 20)) >"$2"
+}
+
 fetch() { # FILE
-    local name=${1##*/}
-    curl --fail --silent --show-error --globoff --location --max-time 30 --url "${PUBLISHED%/}/${name//+/%2B}" |
-        head -c $((64 << 20)) >"$1"
+    if download "${1##*/}" "$1"; then return; fi
+    # An emergency's bundle is published under another name. Only the verifier decides what a bundle is.
+    [[ $1 = "$bundle" && $ALLOW_BREAK_GLASS = true ]] && download "$PRODUCT@$version@break-glass.quorumseal.json" "$1"
 }
 
 fetch_with_retries() { # The web server may need a few seconds to serve a file that was just published.

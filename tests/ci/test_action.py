@@ -17,6 +17,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.kernel.trust_file import TrustFile, read_trust
 from quorumseal.kernel.verifier import Bundle
+from quorumseal.rules.bundle_builder import bundle_name
 from tests.ci.harness.runner import (
     ACTION,
     ROOT,
@@ -51,6 +52,7 @@ class Published(NamedTuple):
     bundle: bytes
     status: bytes
     trust: bytes
+    name: str = "widget@1.0.quorumseal.json"
 
 
 class Site:
@@ -65,7 +67,7 @@ class Site:
         """Publish a bundle and a status file."""
         shutil.rmtree(self.directory)
         self.published.mkdir(parents=True)
-        (self.published / "widget@1.0.quorumseal.json").write_bytes(case.bundle)
+        (self.published / case.name).write_bytes(case.bundle)
         (self.published / "status.json").write_bytes(case.status)
 
 
@@ -102,7 +104,8 @@ def release(action: str = "release", *, is_revoked: bool = False, is_short: bool
         org.release(action="revoke")
     bundle = read_file(org.bundle(asked), Bundle)
     bundle = replace(bundle, entries=(*bundle.entries[:2], bundle.entries[-1])) if is_short else bundle
-    return Published(write_file(bundle), org.status_file(), demanding(org.trust))
+    name = bundle_name(org.ceremony_state_of(asked))
+    return Published(write_file(bundle), org.status_file(), demanding(org.trust), name)
 
 
 def test_an_approved_release_passes_and_the_summary_says_who_approved(
@@ -122,12 +125,33 @@ def test_an_approved_release_passes_and_the_summary_says_who_approved(
 def test_a_break_glass_release_passes_only_if_the_workflow_allows_it(site: Site, machine: FakeRunner) -> None:
     site.put(release("break-glass"))
     named = {"product": "widget", "published": f"{site.address}/published"}
-    refused = machine.run_action(**named)
-    assert refused.returncode == 6
-    assert "break-glass" in refused.stdout
+    assert machine.run_action(**named).returncode == 5
     allowed = machine.run_action(allow_break_glass="true", **named)
     assert allowed.returncode == 0, allowed.stdout
     assert "emergency approval" in machine.read("summary")
+
+    site.put(release("break-glass")._replace(name=release().name))  # A mirror can choose the name.
+    refused = machine.run_action(**named)
+    assert refused.returncode == 6
+    assert "break-glass" in refused.stdout
+
+
+def test_a_regular_bundle_is_preferred_to_an_emergencys(site: Site, machine: FakeRunner) -> None:
+    site.put(release())
+    (site.published / release("break-glass").name).write_bytes(release("break-glass").bundle)
+    ran = machine.run_action(
+        product="widget", published=f"{site.address}/published", allow_break_glass="true"
+    )
+    assert ran.returncode == 0, ran.stdout
+    assert "widget 1.0: approved" in machine.read("summary")
+
+
+def test_an_allowed_emergency_is_refused_after_its_revocation(site: Site, machine: FakeRunner) -> None:
+    site.put(release("break-glass", is_revoked=True))
+    ran = machine.run_action(
+        product="widget", published=f"{site.address}/published", allow_break_glass="true"
+    )
+    assert ran.returncode == 4, ran.stdout
 
 
 def test_an_unapproved_modified_or_revoked_release_fails_the_job_with_the_reason(
@@ -194,10 +218,10 @@ class TestOnAct:
         assert machine.read("deployed") == ""
 
 
-def publish_while_it_sleeps(site: Site, directory: Path) -> None:
+def publish_while_it_sleeps(site: Site, directory: Path, action: str = "release") -> None:
     """The approval comes during the job's fourth pause of 15 seconds, which takes no time."""
-    site.put(release())
-    bundle = site.published / "widget@1.0.quorumseal.json"
+    site.put(release(action))
+    bundle = site.published / release(action).name
     late = bundle.rename(site.directory / "late")
     script = f'echo >>"$HOME/pauses"; [ "$(wc -l <"$HOME/pauses")" != 4 ] || mv {late} {bundle}'
     put_program(directory, "sleep", f'[ "$1" = 15 ] || exit 0; {script}')
@@ -220,6 +244,16 @@ def test_the_action_waits_for_a_bundle_and_then_verifies_it(
     ran = machine.run_action(product="widget", published=f"{site.address}/published", wait=wait)
     assert ran.returncode == code, ran.stdout + ran.stderr
     assert len(machine.read("pauses")) == pauses, ran.stdout + ran.stderr
+
+
+@pytest.mark.parametrize("action", ["release", "break-glass"])
+def test_the_action_waits_for_either_bundle_if_emergencies_are_allowed(
+    site: Site, machine: FakeRunner, action: str
+) -> None:
+    publish_while_it_sleeps(site, machine.directory, action)
+    named = {"product": "widget", "published": f"{site.address}/published", "allow_break_glass": "true"}
+    assert machine.run_action(wait="9", **named).returncode == 0
+    assert len(machine.read("pauses")) == 4
 
 
 def test_the_action_stops_waiting_for_a_bundle_after_its_timeout(site: Site, machine: FakeRunner) -> None:
