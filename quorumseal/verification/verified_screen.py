@@ -33,6 +33,7 @@ def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[
     if waivers := verified.request.waivers:
         screen.say(Severity.WARNING, f"These checks were waived: {', '.join(sorted(waivers))}")
 
+    draw_digest_advice(screen, verified)
     _draw_name_notes(screen, verified)
 
 
@@ -67,13 +68,18 @@ def _draw_approvers(screen: Screen, tally: Tally) -> None:
     )
 
 
-def _draw_name_notes(screen: Screen, verified: VerificationResult) -> None:
-    """Point out each image that was named by its tag, and each file that was approved under another name."""
+def draw_digest_advice(screen: Screen, verified: VerificationResult) -> None:
+    """Give the verified digest of each image that was named by its tag."""
     for file, artifact in zip(verified.files, verified.release.artifacts, strict=True):
         if artifact.uri and "@" not in file.path:
             reference = shell_quote(f"{file.path}@sha256:{file.sha256.hex()}")
             screen.command("A tag can be moved to another image, so pull this image by digest:", reference)
-        elif not artifact.uri and not f"/{file.path}".endswith(f"/{artifact.name}"):
+
+
+def _draw_name_notes(screen: Screen, verified: VerificationResult) -> None:
+    """Point out each file that was approved under another name."""
+    for file, artifact in zip(verified.files, verified.release.artifacts, strict=True):
+        if not artifact.uri and not f"/{file.path}".endswith(f"/{artifact.name}"):
             screen.say(
                 Severity.FACT,
                 f"{shell_quote(file.path)} was approved as {quote_untrusted_name(artifact.name)}",

@@ -138,6 +138,25 @@ def test_verify_manifest_checks_each_listed_container_image(
     ]
 
 
+def test_verify_manifest_names_the_digest_of_a_tag(
+    site: ImageHarness, capsys: pytest.CaptureFixture[str]
+) -> None:
+    subjects = site.push("1.0")
+    site.commit("1.0", subjects)
+    site.attach_bundles()
+    image = f"{site.registry.host}/widget:1.0"
+    (site.directory / "list.json").write_text(
+        json.dumps({"artifacts": [{"type": "container", "image": image}]})
+    )
+
+    command = ["verify", "--manifest", "list.json", "--trust", "trust.json"]
+    assert main(command) == 0
+    assert f"pull this image by digest:\n  {image}@{digest_text(subjects[0])}\n" in capsys.readouterr().out
+    assert main([*command, "--json"]) == 0
+    (row,) = json.loads(capsys.readouterr().out)["artifacts"]
+    assert [file["sha256"] for file in row["files"]] == [subjects[0].digest.sha256.hex()]
+
+
 def test_a_classical_proof_of_an_image_is_refused_if_required(site: ImageHarness, verify: Verify) -> None:
     site.commit("1.0", site.push("1.0"))
     site.attach_bundles()
