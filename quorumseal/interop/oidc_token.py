@@ -16,7 +16,7 @@ from datetime import datetime, timedelta
 from typing import Final, TypeAlias, cast
 
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
-from jwt import InvalidSignatureError, PyJWS, PyJWTError
+from jwt import InvalidSignatureError, PyJWK, PyJWS, PyJWTError
 from jwt.algorithms import RSAAlgorithm
 from jwt.utils import base64url_decode
 
@@ -243,7 +243,7 @@ def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
         raise _error("kid", reason, "Run the job again.")
 
     try:
-        payload = _JWS.decode(token, key, algorithms=["RS256"])
+        payload = _JWS.decode(token, PyJWK(RSAAlgorithm.to_jwk(key, as_dict=True)), algorithms=["RS256"])
     except InvalidSignatureError:
         raise _error("signature", "The issuer did not sign the token") from None
     return FieldReader(read_json(payload))
