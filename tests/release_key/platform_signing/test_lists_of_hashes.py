@@ -63,6 +63,10 @@ REFUSED = {
     "a Packages with another name": ({"Release": release_of(FORGED), "notes": FORGED} | DEB, OTHER_INDEX),
     "an unknown compression": ({"Release": release_of(b"lz4"), "Packages.lz4": b"lz4"}, OTHER_INDEX),
     "another package": ({"Release": release_of(FORGED), "Packages": FORGED} | DEB, OTHER_PACKAGE),
+    "another package among many": (
+        {"Release": release_of(FORGED), "Packages": FORGED} | DEB | {f"{n}.deb": b"" for n in range(500)},
+        OTHER_PACKAGE,
+    ),
     "no package": ({"Release": release_of(HONEST), "Packages": HONEST}, OTHER_PACKAGE),
     "another package, compressed": (
         {"Release": b"", "Packages.xz": lzma.compress(FORGED)} | DEB,
