@@ -101,6 +101,7 @@ AMBIGUOUS = {
     "a zip with the name of a script": ("install.sh", zipped({"install.sh": CHECK})),
 }
 REMEDIES = {
+    "a zip with the name of a script": "a file with the format and compression that its name says",
     "a class that Java does not find": 'a path without "./", "//", a backslash, or a suffix such as ";1"',
     "a name that Python cuts short": 'a path without "./", "//", a backslash, or a suffix such as ";1"',
     "a name in an undeclared encoding": "a zip that marks its names as UTF-8",
