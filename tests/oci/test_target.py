@@ -550,7 +550,7 @@ def test_if_all_tags_are_immutable_delivery_needs_no_latest_and_withdrawal_fails
     assert harbor.run("1.0", "--no-latest", latest="1") == 0
 
     assert harbor.run("1.0", "--withdraw") == 1
-    assert ".sig is configured as immutable" in harbor.error
+    assert "is configured as immutable" in harbor.error
 
 
 def test_a_large_sbom_is_attached_saved_and_withdrawn(

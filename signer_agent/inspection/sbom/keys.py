@@ -7,6 +7,7 @@ Syft's own format. Tools written in Go also ignore the case of keys, including t
 
 from typing import Final
 
+from quorumseal.errors import quoted
 from signer_agent.inspection.evidence.json_reader import Json, JsonNode, UnreadableEvidenceError
 
 CYCLONEDX_KEYS: Final = frozenset({
@@ -31,7 +32,7 @@ _SPELLINGS: Final = {key.lower(): key for key in _NESTED_KEYS}
 def check_keys(document: JsonNode, top_level_keys: frozenset[str]) -> None:
     """Raise ``UnreadableEvidenceError`` if the document has a foreign or ambiguous key."""
     if foreign := document.fields.keys() - top_level_keys:
-        raise UnreadableEvidenceError(f"its format has no top-level key {min(foreign)!a}")
+        raise UnreadableEvidenceError(f"its format has no top-level key {quoted(min(foreign))}")
 
     unread: list[Json] = [document.fields]
     while unread:
@@ -48,5 +49,5 @@ def _check_spelling(fields: dict[str, Json]) -> None:
     for key in fields:
         folded = key.lower()
         if not key.isascii() or folded in seen or _SPELLINGS.get(folded, key) != key:
-            raise UnreadableEvidenceError(f"tools disagree about the meaning of the key {key!a}")
+            raise UnreadableEvidenceError(f"tools disagree about the meaning of the key {quoted(key)}")
         seen.add(folded)

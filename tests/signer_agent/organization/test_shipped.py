@@ -97,7 +97,7 @@ def test_a_list_that_cannot_be_shown_is_signed_only_with_a_matching_copy(
     assert len(people.link.proposals) == 1
 
     people.link.artifacts.clear()
-    assert '"malware"' in people.run("bob", f"{sign} --shipped shipped.txt").text
+    assert "'malware'" in people.run("bob", f"{sign} --shipped shipped.txt").text
     assert [*people.link.artifacts.values()] == [data]
 
 
@@ -117,17 +117,17 @@ def test_without_the_old_list_every_line_is_shown_as_new(people: CliOrg) -> None
     sign = propose(people, list_of(history="kept"))
     shown = people.run("bob", sign.removesuffix("--yes"), "no", exit_code=3).text
     assert "! The current list is unavailable" in shown
-    assert '(kept): "history"' in shown
+    assert "(kept): 'history'" in shown
     people.build(old, "old.txt")
     shown = people.run("carol", f"{sign} --shipped old.txt").text
-    assert '(bad is removed): "evil"' in shown
+    assert "(bad is removed): 'evil'" in shown
     assert "history" not in shown
 
 
 def test_a_flood_of_harmless_lines_does_not_hide_a_kept_line(people: CliOrg) -> None:
     flood = {f"{letter}{number}": "bad" for number in range(500) for letter in "az"}
     shown = people.run("bob", propose(people, list_of(malware="kept", **flood)))
-    assert '! Allow without approval (kept): "malware"' in shown.text
+    assert "! Allow without approval (kept): 'malware'" in shown.text
     assert shown.out.count("\n") < 24
 
 
@@ -143,7 +143,7 @@ def test_a_flood_of_kept_lines_is_counted_by_target_and_saved_in_full(people: Cl
     lines = file.read_text().splitlines()
     assert f"less {file}" in shown.text
     assert len(lines) == 1002
-    assert '"evil"' in lines[-1]
+    assert "'evil'" in lines[-1]
 
 
 @pytest.mark.parametrize("size", [1, MAX_SHIPPED_BYTES + 1])
@@ -199,13 +199,13 @@ def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: Process
     team.run("alice", f"fetch --log {stick}/log")
     sign = f"policy sign {name} --from {stick}/log --out {stick}/out --yes"
     assert team.run("carol", sign, exit_code=3).code == "proposal.unsafe"
-    assert '(kept): "old"' in team.run("carol", f"{sign} --shipped {stick}/shipped.txt").text
+    assert "(kept): 'old'" in team.run("carol", f"{sign} --shipped {stick}/shipped.txt").text
     team.run("alice", f"submit {stick}/out")
 
     (stick / "shipped.txt").write_bytes(list_of(old="bad"))
     name = team.run("alice", f"policy edit --shipped {stick}/shipped.txt --yes --json").json["proposal"]
     shown = team.run("bob", f"policy sign {name} --yes").text
-    assert '(kept becomes bad): "old"' in shown
+    assert "(kept becomes bad): 'old'" in shown
     assert "now active" in shown
 
 
@@ -217,7 +217,7 @@ def test_a_list_that_an_edited_file_names_is_checked_by_digest_and_proposed_with
     people.build(text.replace("[settings]", f'[settings]\nshipped = "{digest_of(data)}"').encode(), "p.toml")
     assert "add --shipped FILE" in people.run("alice", "policy edit p.toml --yes", exit_code=3).text
     shown = people.run("alice", "policy edit p.toml --shipped shipped.txt --yes").text
-    assert '! Allow without approval (kept): "new"' in shown
+    assert "! Allow without approval (kept): 'new'" in shown
 
 
 def test_a_second_policy_renewal_on_the_same_day_is_still_described_as_a_renewal(people: CliOrg) -> None:
