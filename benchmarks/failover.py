@@ -29,7 +29,7 @@ from threading import Event
 from typing import Final
 
 from benchmarks.patroni import PatroniCluster, call, running_patroni
-from coordinator.log.head import open_log_checkpoint
+from coordinator.log.tip import open_log_checkpoint
 from coordinator.server.settings import DataDirectory, change_setting
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import write_payload

@@ -8,7 +8,7 @@ from typing import Final, TypedDict
 from sqlalchemy import func, select
 
 from coordinator.api.servicer import MAX_MESSAGE_BYTES
-from coordinator.log.head import prove
+from coordinator.log.tip import prove
 from coordinator.publishing.documents import write_bundle
 from coordinator.server.progress import find_expiry_warning
 from coordinator.storage.tables import entries

@@ -15,7 +15,7 @@ from random import Random
 from typing import Final, TypeAlias
 from unittest.mock import patch
 
-from coordinator.log.head import LogHead
+from coordinator.log.tip import LogTip
 from coordinator.process.clock import LogClock
 from coordinator.server.bootstrap import origin_of
 from coordinator.server.settings import CoordinatorSettings
@@ -192,7 +192,7 @@ def _copying_entries(writer: Writer, replica: Replica) -> Iterator[None]:
         added[stored.position] = stored, [*indexed_under]
         add(transaction, *added[stored.position])
 
-    def store(head: LogHead) -> None:
+    def store(head: LogTip) -> None:
         with replica.write_transaction():
             missing = range(replica.state.size if replica.state else 0, head.state.size)
             # An interruption can leave the replica behind. It then catches up during its first command.
@@ -219,7 +219,7 @@ class Simulation:
     def run(self, replica: Replica, observe: Callable[[Batch], None]) -> None:
         """Write the missing steps. Call ``observe`` at the end of each month, and after the last step."""
         with self._open_writer() as writer, _copying_entries(writer, replica):
-            written = writer.head.state.witness_state.at if writer.head else self._plan.start - DAY
+            written = writer.tip.state.witness_state.at if writer.tip else self._plan.start - DAY
             self._set_clock(writer, written)
             for at, step in self._steps(observe):
                 if at > written:

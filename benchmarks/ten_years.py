@@ -43,7 +43,7 @@ from benchmarks.simulated_history import (
     state_of,
 )
 from coordinator.commands.new_data_dir import LayoutOptions, add_layout_options, making_directory
-from coordinator.log.head import load_head
+from coordinator.log.tip import load_tip
 from coordinator.server.settings import DataDirectory, read_settings
 from coordinator.storage.storage import Storage
 from coordinator.writer.batch import Batch
@@ -120,7 +120,7 @@ class GeneratedHistory:
     def read_state(self) -> LogState:
         """Return the state of the coordinator's log."""
         with closing(Storage(self.settings.database, "acme")) as storage, storage.reading() as transaction:
-            if (head := load_head(transaction)) is None:
+            if (head := load_tip(transaction)) is None:
                 raise RuntimeError("the organization has not been created")
             return head.state
 

@@ -27,11 +27,11 @@ class LogPager:
     def start(self) -> None:
         loop = asyncio.get_running_loop()
 
-        def on_head(_: object) -> None:
+        def on_tip(_: object) -> None:
             with suppress(RuntimeError):  # The event loop has already been closed.
                 loop.call_soon_threadsafe(_wake, self._waiting)
 
-        self._writer.watch(on_head)
+        self._writer.watch(on_tip)
         self._watch_serving()
 
     def close(self) -> None:

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from itertools import takewhile
 from typing import Final
 
-from coordinator.log.head import load_head
+from coordinator.log.tip import load_tip
 from coordinator.membership.store import load_membership
 from coordinator.storage.storage import Storage
 from quorumseal.kernel.policy import Policy
@@ -59,7 +59,7 @@ def find_shipped_lists(storage: Storage, state: LogState) -> set[bytes]:
     yet, so the file would otherwise seem to be unused for a moment.
     """
     with storage.reading() as transaction:
-        newer = load_head(transaction) if transaction.size > state.size else None
+        newer = load_tip(transaction) if transaction.size > state.size else None
         proposed = [stored.proposal.policy for stored in load_membership(transaction).proposals.values()]
 
     active = newer.state.policy if newer else state.policy

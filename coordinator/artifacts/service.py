@@ -219,12 +219,12 @@ class ArtifactService:
         """
         with self._lock, _reporting_failures():
             may_delete = self._writer.find_reason_not_to_sign() is None
-            head = self._writer.head
+            tip = self._writer.tip
             now = self._writer.clock.now()
-            if head is None or not self._writer.is_serving:
+            if tip is None or not self._writer.is_serving:
                 return _SWEEP_SECONDS
 
-            state = head.state
+            state = tip.state
             version = (*state.open_ceremonies, state.witness_state.head, state.policy.digest, f"{now:%F %R}")
             if version == self._swept:
                 return _SWEEP_SECONDS

@@ -41,10 +41,10 @@ def run(options: Options) -> int:
         if os.path.isdir(file):  # noqa: PTH112 - pathlib raises an error if permission is denied
             file /= f"{settings.organization}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
 
-        head = write_backup(settings.database, file, settings.organization)
+        tip = write_backup(settings.database, file, settings.organization)
         record_backup(settings.database, settings.organization, datetime.now(UTC))
 
-    entries = 0 if head is None else head.state.size
+    entries = 0 if tip is None else tip.state.size
     if options.json:
         print_json({"done": True, "file": str(file), "entries": entries})
         return ExitCode.DONE

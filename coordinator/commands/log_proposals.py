@@ -5,8 +5,8 @@ import os
 from datetime import UTC, datetime
 from pathlib import Path
 
-from coordinator.log.head import load_head
 from coordinator.log.recovery import read_marks
+from coordinator.log.tip import load_tip
 from coordinator.membership.operator_changes import put_drafted
 from coordinator.membership.store import StoredProposal, load_membership, remove
 from coordinator.server.settings import CoordinatorSettings
@@ -49,18 +49,18 @@ def propose_log(storage: Storage, key: Key, *, origin: str) -> Proposal:
     """
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
-        head = load_head(transaction)
-        if head is None:
+        tip = load_tip(transaction)
+        if tip is None:
             raise QuorumsealError("coordinator.not_set_up")
-        discarded, blocked = read_marks(transaction, head.state)
+        discarded, blocked = read_marks(transaction, tip.state)
 
-        is_new_log = origin != head.state.policy.log.origin
+        is_new_log = origin != tip.state.policy.log.origin
         if is_new_log:  # The old coordinator may have planted a rival proposal.
             for name in load_membership(transaction).proposals:
                 remove(transaction, StoredProposal, name)
 
         proposal = draft_log_change(
-            head.state,
+            tip.state,
             transaction,
             origin=origin,
             log_key=key,

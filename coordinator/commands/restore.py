@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.log.backup import is_backup, organization_of_backup
-from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import organization_in
 from coordinator.log.recovery import RestoreResult, rebuild_database
 from coordinator.log.rollback_detector import MISSING_STATUS_KIND, excuse_witness, list_awaited
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.membership.addresses import restore_addresses
 from coordinator.membership.operator_changes import withdraw_drafted
 from coordinator.publishing.documents import STATUS_NAME
@@ -62,13 +62,13 @@ def restore(
     proposal for a new log.
     """
 
-    def check_log_key(head: LogHead) -> None:
-        if has_key and head.state.policy.log.key not in settings.public_log_keys():
+    def check_log_key(tip: LogTip) -> None:
+        if has_key and tip.state.policy.log.key not in settings.public_log_keys():
             raise other_log_key(settings)
 
     if not files and not discarded:
         with settings.open_database() as storage, storage.reading() as reader:
-            return RestoreResult(head=load_head(reader))
+            return RestoreResult(tip=load_tip(reader))
 
     if any(map(is_backup, files)):
         check_stopped(settings)  # Fail before the replay, which can take minutes.
@@ -84,7 +84,7 @@ def restore(
         at=now,
         data_dir=settings.directory.path,
         former_database=former,
-        check_head=check_log_key,
+        check_tip=check_log_key,
         check_stopped=partial(check_stopped, settings),
         restore_signatures=partial(restore_signatures, at=now),
         restore_addresses=restore_addresses,
@@ -97,7 +97,7 @@ def continue_without(storage: Storage, names: Sequence[str]) -> None:
     If the coordinator is not waiting for one of the named witnesses, this function fails and changes nothing.
     """
     with storage.writing() as transaction:
-        awaited = list_awaited(transaction, load_head(transaction))
+        awaited = list_awaited(transaction, load_tip(transaction))
         for name in names:
             if name not in awaited:
                 witnesses = names_text(awaited) if awaited else "no witness"
@@ -171,8 +171,8 @@ def compare_with_published(
             unreadable.append(error)
 
     with settings.open_database() as storage, storage.writing() as writer:
-        head = load_head(writer)
-        if head is None:
+        tip = load_tip(writer)
+        if tip is None:
             if unreadable:
                 raise unreadable[0]
             if contents:
@@ -185,7 +185,7 @@ def compare_with_published(
             if not forget_earlier:
                 compared.append((f"{_DESCRIPTION} from an earlier comparison", data))
 
-        loss = _record_losses(compared, head.state, writer)
+        loss = _record_losses(compared, tip.state, writer)
 
     if loss is not None:  # This waits until the transaction has stored the file.
         raise loss

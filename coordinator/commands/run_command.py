@@ -137,7 +137,7 @@ def _serve_until_stopped(settings: CoordinatorSettings, *, as_json: bool) -> int
 
 def _announce(settings: CoordinatorSettings, coordinator: "Coordinator", *, as_json: bool) -> None:
     is_serving = coordinator.writer.is_serving
-    is_created = coordinator.writer.head is not None
+    is_created = coordinator.writer.tip is not None
     notify_systemd("READY=1")
 
     if as_json:  # Print a single line, so that another program can read it while the server keeps running.

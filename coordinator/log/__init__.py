@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The transparency log as it is stored in the database: reading it, extending it, and recovering it.
 
-``head`` loads and advances the log head, which is the latest state together with its signed checkpoint. It
+``tip`` loads and advances the log tip, which is the latest state together with its signed checkpoint. It
 also stores the Merkle tree and builds inclusion proofs from it. ``reader`` serves entries to agents in pages.
 An organization can replace its log with a new log, for example after entries were lost. The entries of all of
 its logs share one table, and each log records the position of its first entry.

@@ -15,7 +15,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from coordinator.log.head import LogHead, load_head
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.storage.database_copy import copy_database
 from coordinator.storage.engines import Engines, file_of
 from coordinator.storage.errors import CannotWriteError
@@ -46,8 +46,8 @@ def is_backup(file: Path) -> bool:
     return False
 
 
-def write_backup(database: str, file: Path, organization: str, *, replace: bool = False) -> LogHead | None:
-    """Write a validated backup to a file, and return its log head. The coordinator can keep running."""
+def write_backup(database: str, file: Path, organization: str, *, replace: bool = False) -> LogTip | None:
+    """Write a validated backup to a file, and return its log tip. The coordinator can keep running."""
     if file.exists() and not replace:
         raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
 
@@ -65,7 +65,7 @@ def write_backup(database: str, file: Path, organization: str, *, replace: bool 
             else:
                 opened = Storage(str(draft), organization)
             with closing(opened), opened.reading() as reader:
-                head = load_head(reader)
+                tip = load_tip(reader)
 
         _mark_as_copy(draft)
         sync_to_disk(draft)
@@ -73,7 +73,7 @@ def write_backup(database: str, file: Path, organization: str, *, replace: bool 
             draft.replace(file)
         else:
             os.link(draft, file)  # Unlike a rename, a link never overwrites a file.
-        return head
+        return tip
 
 
 def record_backup(database: str, organization: str, at: datetime) -> None:

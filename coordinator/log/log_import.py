@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime
 from typing import Final
 
-from coordinator.log.head import LogHead, load_head, move_head, open_log_checkpoint
+from coordinator.log.tip import LogTip, load_tip, move_tip, open_log_checkpoint
 from coordinator.storage.database_copy import read_rows
 from coordinator.storage.restore_detection import forget_location, has_moved
 from coordinator.storage.storage import Storage
@@ -45,7 +45,7 @@ def read_database(storage: Storage) -> Iterator[Item]:
     """Yield a database's unverified logs and attachments as a log export, ignoring its snapshot and index."""
     with storage.reading() as reader:
         finished = reader.read_finished_logs()
-        checkpoint, _ = reader.read_head()
+        checkpoint, _ = reader.read_tip()
         origin = checkpoint.split(b"\n")[0].decode(errors="replace")
         first = sum(log.size for log in finished)
         current = StoredLog(origin=origin, first=first, size=reader.size - first, checkpoint=checkpoint)
@@ -74,24 +74,24 @@ def read_entries(reader: Transaction, start: int = 0, end: int | None = None) ->
         start += len(entries)
 
 
-def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogHead:
-    """Import the entries and attachments that are missing from the database, and return the new head.
+def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogTip:
+    """Import the entries and attachments that are missing from the database, and return the new tip.
 
     A database that was missing some entries may be missing more, so after an import that adds entries, the
     coordinator waits for the witnesses.
     """
     with storage.writing() as transaction:
-        head = load_head(transaction)
+        tip = load_tip(transaction)
         size_before = transaction.size
         transaction.cache = IndexCache()
 
         has_pages = False
         for item in items:
             if isinstance(item, LogPage) and item.origin:
-                head = _import_page(transaction, head, item, at)
+                tip = _import_page(transaction, tip, item, at)
                 has_pages = True
-                if head.state.root.organization != storage.organization:
-                    other_organization = shell_quote(head.state.root.organization)
+                if tip.state.root.organization != storage.organization:
+                    other_organization = shell_quote(tip.state.root.organization)
                     raise _unusable(
                         f"it contains the log of {other_organization}, not of {storage.organization}"
                     )
@@ -99,51 +99,51 @@ def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogH
                 transaction.put_attachment(item)
                 transaction.flush()
 
-        if head is None or not has_pages:
+        if tip is None or not has_pages:
             raise _unusable("it does not contain a log")
-        _check_signed(head)
+        _check_signed(tip)
 
         if transaction.size > size_before and not has_moved(transaction.connection):
             forget_location(transaction.connection)
-    return head
+    return tip
 
 
-def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, at: datetime) -> LogHead:
-    """Compare a page with the entries that are already stored, append the rest, and return the new head."""
-    log = None if head is None else head.find_log(page.origin)
+def _import_page(transaction: Transaction, tip: LogTip | None, page: LogPage, at: datetime) -> LogTip:
+    """Compare a page with the entries that are already stored, append the rest, and return the new tip."""
+    log = None if tip is None else tip.find_log(page.origin)
     stored_size = 0 if log is None else log.size
     if not 0 <= page.start <= stored_size:
         raise _unusable("there is a gap between the entries in the database and the entries in the file")
 
-    if head is None or log is None:  # The page starts a log.
-        if head is not None:
-            _check_signed(head)
-        return _append_entries(transaction, head, page, page.entries, at)
+    if tip is None or log is None:  # The page starts a log.
+        if tip is not None:
+            _check_signed(tip)
+        return _append_entries(transaction, tip, page, page.entries, at)
 
     known = min(log.size - page.start, len(page.entries))
     _check_same(transaction, log.first + page.start, page.entries[:known])
 
     fresh = page.entries[known:]
-    if log in head.finished:
+    if log in tip.finished:
         # A finished log cannot grow, so it may only lack entries that its seal does not have to cover.
         if any(is_effective(read_entry(data)) for data in fresh):
             raise _conflict()
     elif fresh:
-        return _append_entries(transaction, head, page, fresh, at)
+        return _append_entries(transaction, tip, page, fresh, at)
 
-    # The page adds no entries, but it may have the checkpoint that the head still lacks.
-    ends_at_head = page.start + known == head.log.size
-    if page.checkpoint and not head.checkpoint and ends_at_head:
-        return move_head(transaction, head, head.state, page.checkpoint)
-    return head
+    # The page adds no entries, but it may have the checkpoint that the tip still lacks.
+    ends_at_tip = page.start + known == tip.log.size
+    if page.checkpoint and not tip.checkpoint and ends_at_tip:
+        return move_tip(transaction, tip, tip.state, page.checkpoint)
+    return tip
 
 
 def _append_entries(
-    transaction: Transaction, head: LogHead | None, page: LogPage, fresh: tuple[bytes, ...], at: datetime
-) -> LogHead:
+    transaction: Transaction, tip: LogTip | None, page: LogPage, fresh: tuple[bytes, ...], at: datetime
+) -> LogTip:
     """Check and store ``fresh``, which is the part of the page that the database lacks."""
     for start in range(0, len(fresh), _ENTRIES_PER_WRITE):
-        state = None if head is None else head.state
+        state = None if tip is None else tip.state
         for data in fresh[start : start + _ENTRIES_PER_WRITE]:
             state = _apply_entry(state, read_entry(data), transaction, at)
             if state.policy.log.origin != page.origin:
@@ -151,11 +151,11 @@ def _append_entries(
 
         if state is not None:
             is_last = start + _ENTRIES_PER_WRITE >= len(fresh)
-            head = move_head(transaction, head, state, page.checkpoint if is_last else b"")
+            tip = move_tip(transaction, tip, state, page.checkpoint if is_last else b"")
 
-    if head is None:
+    if tip is None:
         raise _unusable("it does not contain a log")
-    return head
+    return tip
 
 
 def _apply_entry(state: LogState | None, entry: Entry, transaction: Transaction, at: datetime) -> LogState:
@@ -175,9 +175,9 @@ def _conflict() -> UserFacingError:
     return UserFacingError("log.fork", reason, "To see what differs, run the command again.")
 
 
-def _check_signed(head: LogHead) -> None:
-    state = head.state
-    if not head.checkpoint or open_log_checkpoint(head.checkpoint, state.policy.log) != state.checkpoint:
+def _check_signed(tip: LogTip) -> None:
+    state = tip.state
+    if not tip.checkpoint or open_log_checkpoint(tip.checkpoint, state.policy.log) != state.checkpoint:
         raise _unusable("its entries are not covered by a checkpoint signed with the log key")
 
 

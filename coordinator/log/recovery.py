@@ -40,9 +40,9 @@ from coordinator.log.backup import (
     replace_database,
     temporary_directory,
 )
-from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import import_log, read_database, read_entries
 from coordinator.log.rollback_detector import DISCARDED_KIND, EVIDENCE_KINDS, copy_evidence
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
@@ -71,7 +71,7 @@ _DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.un
 class RestoreResult(Frozen):
     """The state of the database after a restore."""
 
-    head: LogHead | None
+    tip: LogTip | None
     former: str | None = None
     """Where the previous database was moved, if it was replaced."""
     is_former_damaged: bool = False
@@ -86,7 +86,7 @@ class RestoreResult(Frozen):
 
     @property
     def entries(self) -> int:
-        return 0 if self.head is None else self.head.state.size
+        return 0 if self.tip is None else self.tip.state.size
 
 
 class _Source(Frozen, kw_only=False):
@@ -116,7 +116,7 @@ def rebuild_database(
     at: datetime,
     data_dir: Path = Path(),
     former_database: str | None = None,
-    check_head: Callable[[LogHead], None] = lambda _: None,
+    check_tip: Callable[[LogTip], None] = lambda _: None,
     check_stopped: Callable[[], None] = lambda: None,
     restore_signatures: Callable[[Storage, Storage], None] = lambda _source, _target: None,
     restore_addresses: Callable[[Storage, Storage], Mapping[str, str]] = lambda _source, _target: {},
@@ -131,7 +131,7 @@ def rebuild_database(
         at: The current time.
         data_dir: Where the temporary copies go if the database is not a file.
         former_database: The database that was in use until now, if it differs. It is a source too.
-        check_head: Raises an error if the chosen history must not be restored.
+        check_tip: Raises an error if the chosen history must not be restored.
         check_stopped: Raises an error if the database must not be replaced.
         restore_signatures: Verifies the release signatures in a source, and copies them to the new database.
         restore_addresses: Copies a source's email addresses if the new database has none, and returns them.
@@ -161,18 +161,18 @@ def rebuild_database(
                 target = current
 
             # 4. Give the target the chosen history, and the marks of what was discarded.
-            if head := _find_head(winner.storage):
-                check_head(head)
+            if tip := _find_tip(winner.storage):
+                check_tip(tip)
                 items = chain(read_database(winner.storage), _read_attachments(sources, but=target))
-                head = import_log(target, items, at=at)
+                tip = import_log(target, items, at=at)
                 related_sources = [source for branch in (*kept, *related) for source in branch.sources]
-                _store_marks(target, head, losses, related_sources)
+                _store_marks(target, tip, losses, related_sources)
             elif discarded:
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
                 )
             if target is current:
-                return RestoreResult(head=head, losses=losses)
+                return RestoreResult(tip=tip, losses=losses)
 
             # 5. Add the data that is not in the log, and replace the database.
             check_stopped()
@@ -186,7 +186,7 @@ def rebuild_database(
         former = replace_database(database, Path(str(target.engines.file)))
 
     return RestoreResult(
-        head=head,
+        tip=tip,
         former=former,
         is_former_damaged=replayer.is_damaged and bool(former or former_database),
         losses=losses,
@@ -289,12 +289,12 @@ def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str
     return versions, blocks
 
 
-def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources: Sequence[_Source]) -> None:
+def _store_marks(target: Storage, tip: LogTip, losses: Sequence[Loss], sources: Sequence[_Source]) -> None:
     """Store the versions and keys in ``losses``, and those that a database has from an earlier attempt.
 
     A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
     """
-    origin = head.state.policy.log.origin.encode()
+    origin = tip.state.policy.log.origin.encode()
     marks = {name for loss in losses for name in (_ANY_LOSS, loss.release, *loss.keys) if name}
 
     in_backups = set[str]()
@@ -302,7 +302,7 @@ def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources
         if source.storage is None:
             continue
         with source.storage.reading() as reader:
-            versions, blocks = read_marks(reader, head.state)
+            versions, blocks = read_marks(reader, tip.state)
             in_source = set(versions | blocks)
             if reader.kv_items(DISCARDED_KIND).get(_ANY_LOSS) == origin:
                 in_source.add(_ANY_LOSS)
@@ -370,7 +370,7 @@ class _Replayer:
         if name in self._databases:
             storage = Storage(self._databases[name], self._organization)
             self._stack.enter_context(closing(storage))
-            _find_head(storage)  # Entries cannot be appended to a database whose head is damaged.
+            _find_tip(storage)  # Entries cannot be appended to a database whose tip is damaged.
         elif is_backup(name):
             storage = open_backup(name, self._new_file(), self._organization)
             self._stack.enter_context(closing(storage))
@@ -498,16 +498,16 @@ def _find_losses(discarded: _Branch, kept: _Branch) -> list[Loss]:
     with discarded.storage.reading() as old, kept.storage.reading() as new:
         histories = []
         for reader in (old, new):
-            if head := load_head(reader):
-                histories.append(History(head.state, reader, partial(read_entries, reader)))
+            if tip := load_tip(reader):
+                histories.append(History(tip.state, reader, partial(read_entries, reader)))
         return find_losses(*histories)
 
 
 def _first_policy(branch: _Branch) -> str | None:
-    head = _find_head(branch.storage)
-    return head.state.policy.lineage[0] if head else None
+    tip = _find_tip(branch.storage)
+    return tip.state.policy.lineage[0] if tip else None
 
 
-def _find_head(storage: Storage) -> LogHead | None:
+def _find_tip(storage: Storage) -> LogTip | None:
     with storage.reading() as reader:
-        return load_head(reader)
+        return load_tip(reader)

@@ -25,7 +25,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
-from coordinator.log.head import LogHead, has_checkpoint, load_head, open_log_checkpoint
+from coordinator.log.tip import LogTip, has_checkpoint, load_tip, open_log_checkpoint
 from coordinator.storage.errors import RESTORE, CannotWriteError
 from coordinator.storage.postgresql import is_synchronous
 from coordinator.storage.private_files import open_private_file
@@ -182,8 +182,8 @@ class RollbackDetector:
         """The error that proves that entries are missing, or None if there is no such proof."""
         return self._lost or self._behind_status
 
-    def examine(self, transaction: Transaction, head: LogHead | None) -> None:
-        """Compare a freshly loaded head with all known checkpoints, and update ``error``, without writing."""
+    def examine(self, transaction: Transaction, tip: LogTip | None) -> None:
+        """Compare a freshly loaded tip with all known checkpoints, and update ``error``, without writing."""
         presented = {**transaction.kv_items(_PRESENTED_KIND), **self._unsaved}.values()
         evidence = [(_read_checkpoint(data), "a member") for data in presented]
         if self.mark.reached is not None:
@@ -193,7 +193,7 @@ class RollbackDetector:
         self._examined_proofs = transaction.kv_items(_OBSERVED_KIND)
         evidence += [(_read_checkpoint(data), "a coordinator") for data in self._examined_proofs.values()]
 
-        self._lost = _find_discard(transaction, head) or _find_first_loss(transaction, head, evidence)
+        self._lost = _find_discard(transaction, tip) or _find_first_loss(transaction, tip, evidence)
         self._behind_status = _find_status_mismatch(transaction)
 
         location = read_location(transaction.connection)
@@ -201,55 +201,55 @@ class RollbackDetector:
             self._witness_reports.clear()  # These reports belong to an earlier wait.
         self._location = location
         self._has_moved = has_moved(transaction.connection)
-        self._waiting = _find_wait(transaction, head)
+        self._waiting = _find_wait(transaction, tip)
 
-    def record_failover_result(self, transaction: Transaction, head: LogHead | None) -> None:
+    def record_failover_result(self, transaction: Transaction, tip: LogTip | None) -> None:
         """After ``examine``, store either the fact that a failover lost no entries, or proof that it did."""
         if self._lost is None and self._has_moved and self._watched_location is not None:
             remember_promotion(transaction.connection, self._watched_location)
             self._has_moved = has_moved(transaction.connection)
-            self._waiting = _find_wait(transaction, head)
+            self._waiting = _find_wait(transaction, tip)
         else:
-            self.share_loss(transaction, head)
+            self.share_loss(transaction, tip)
 
-    def share_loss(self, transaction: Transaction, head: LogHead | None) -> None:
+    def share_loss(self, transaction: Transaction, tip: LogTip | None) -> None:
         """After ``examine``, store any proof of lost log entries, so that standbys also stop appending."""
-        if self._lost is None or head is None:
+        if self._lost is None or tip is None:
             return
 
         for known in self._known_checkpoints():
-            if known.origin == head.log.origin and not has_checkpoint(transaction, head, known):
+            if known.origin == tip.log.origin and not has_checkpoint(transaction, tip, known):
                 transaction.kv_put(_OBSERVED_KIND, known.root.hex(), _write_checkpoint(known))
 
     def _known_checkpoints(self) -> list[Checkpoint]:
         """Return the checkpoints that this process knows of without asking the database."""
         return [known for known in (self.mark.reached, self._watched_checkpoint) if known is not None]
 
-    def watch(self, head: LogHead | None, *, is_synchronous: bool) -> None:
-        """Remember the examined head for comparison after a failover. It must already be replicated."""
+    def watch(self, tip: LogTip | None, *, is_synchronous: bool) -> None:
+        """Remember the examined tip for comparison after a failover. It must already be replicated."""
         is_complete = self.error is None and not self._has_moved
         self._watched_location = self._location if is_complete and is_synchronous else None
-        if is_complete and head is not None:
-            self._watched_checkpoint = head.state.checkpoint
+        if is_complete and tip is not None:
+            self._watched_checkpoint = tip.state.checkpoint
 
-    def settle(self, transaction: Transaction, head: LogHead | None) -> None:
+    def settle(self, transaction: Transaction, tip: LogTip | None) -> None:
         """Before each batch of writes, check for new proof that the database has lost log entries.
 
         If appending was paused because the database's location changed, this method also ends the pause once
         all awaited witnesses have reported how far they had read.
         """
         if transaction.kv_items(_OBSERVED_KIND) != self._examined_proofs:
-            self.examine(transaction, head)
+            self.examine(transaction, tip)
         self._behind_status = _find_status_mismatch(transaction)
 
         if self._has_moved:
-            self._store_witness_reports(transaction, head)
-            self._waiting = _find_wait(transaction, head)
+            self._store_witness_reports(transaction, tip)
+            self._waiting = _find_wait(transaction, tip)
             if self.error is None:
                 remember_location(transaction.connection)
                 self._has_moved = False
 
-        self.watch(head, is_synchronous=is_synchronous(transaction.connection))
+        self.watch(tip, is_synchronous=is_synchronous(transaction.connection))
 
     def save_presented_checkpoints(self, transaction: Transaction) -> None:
         """Store the missing checkpoints that members presented, so that restarts and standbys see them."""
@@ -288,41 +288,41 @@ class RollbackDetector:
         if self._waiting is not None:
             self._witness_reports[key_id] = positions
 
-    def check_checkpoint(self, transaction: Transaction, head: LogHead, note: bytes) -> None:
+    def check_checkpoint(self, transaction: Transaction, tip: LogTip, note: bytes) -> None:
         """Raise an error unless the signed checkpoint in ``note`` is part of this log's history.
 
         A checkpoint that is missing from the database counts as proof of a rollback, but only if the current
         log key signed it. Otherwise, any member could stop the coordinator with a forged checkpoint.
         """
-        checkpoint = open_log_checkpoint(note, head.state.policy.log)
-        if loss := _find_loss(transaction, head, checkpoint, "a member"):
+        checkpoint = open_log_checkpoint(note, tip.state.policy.log)
+        if loss := _find_loss(transaction, tip, checkpoint, "a member"):
             self._unsaved[checkpoint.root.hex()] = _write_checkpoint(checkpoint)
             self._lost = loss
             raise loss
 
-    def _store_witness_reports(self, transaction: Transaction, head: LogHead | None) -> None:
+    def _store_witness_reports(self, transaction: Transaction, tip: LogTip | None) -> None:
         """Store how far each witness had read, so that standbys and ``restore`` know who has reported."""
-        while self._witness_reports and head is not None:
+        while self._witness_reports and tip is not None:
             key_id, positions = self._witness_reports.popitem()
-            knows_no_more = all(_has_entries(head, origin, size) for origin, size in positions)
+            knows_no_more = all(_has_entries(tip, origin, size) for origin, size in positions)
             transaction.kv_put(ANSWERED, key_id, self._location.encode() if knows_no_more else None)
         transaction.flush()
 
 
-def _has_entries(head: LogHead, origin: str | None, size: int) -> bool:
+def _has_entries(tip: LogTip, origin: str | None, size: int) -> bool:
     """Return whether the database has this many entries of a log, or has replaced that log with a new one."""
-    log = head.find_log(origin or head.log.origin)
-    return log is not None and (size <= log.size or log in head.finished)
+    log = tip.find_log(origin or tip.log.origin)
+    return log is not None and (size <= log.size or log in tip.finished)
 
 
-def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
+def list_awaited(transaction: Transaction, tip: LogTip | None) -> list[str]:
     """Return the names of the witnesses that have not yet confirmed a restored or moved database.
 
     Every witness that is not blocked must report, because a single witness may be the only one that knows of
     a veto. The high-water mark is no substitute, because it may have been restored together with the
     database.
     """
-    if head is None or not has_moved(transaction.connection):
+    if tip is None or not has_moved(transaction.connection):
         return []
 
     # A report is valid only for the location where it was received, so a second restore starts a new wait.
@@ -331,9 +331,9 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
     excused = transaction.kv_items(EXCUSED)
 
     unconfirmed = set()
-    for witness in head.state.policy.log.witnesses:
+    for witness in tip.state.policy.log.witnesses:
         has_answered = answered.get(witness.key.id) == location
-        if not has_answered and witness.key.id not in head.state.blocked:
+        if not has_answered and witness.key.id not in tip.state.blocked:
             unconfirmed.add(witness.name.rpartition("/")[2])
     return sorted(name for name in unconfirmed if excused.get(name) != location)
 
@@ -343,8 +343,8 @@ def excuse_witness(transaction: Transaction, name: str) -> None:
     transaction.kv_put(EXCUSED, name, read_location(transaction.connection).encode())
 
 
-def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:
-    awaited = list_awaited(transaction, head)
+def _find_wait(transaction: Transaction, tip: LogTip | None) -> UserFacingError | None:
+    awaited = list_awaited(transaction, tip)
     if not awaited:
         return None
 
@@ -358,12 +358,12 @@ def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingErro
     )
 
 
-def _find_discard(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:
+def _find_discard(transaction: Transaction, tip: LogTip | None) -> UserFacingError | None:
     """Return an error if a recovery has discarded stops or releases, which only a new log may follow."""
-    if head is None:
+    if tip is None:
         return None
     halted_origins = transaction.kv_items(DISCARDED_KIND).values()
-    if head.log.origin.encode() not in halted_origins:
+    if tip.log.origin.encode() not in halted_origins:
         return None
 
     reason = "a recovery has discarded log entries, so the policy administrators must start a new log"
@@ -387,7 +387,7 @@ def find_rollback(storage: Storage, high_water_mark: Path | None) -> UserFacingE
     detector = RollbackDetector(HighWaterMark(high_water_mark))
     detector.mark.load()  # Read the mark first, because a running coordinator updates it after the database.
     with storage.reading() as transaction:
-        detector.examine(transaction, load_head(transaction))
+        detector.examine(transaction, load_tip(transaction))
     return detector.error
 
 
@@ -396,9 +396,9 @@ def share_loss_at_start(storage: Storage, high_water_mark: Path) -> None:
     detector = RollbackDetector(HighWaterMark(high_water_mark))
     detector.mark.load()
     with storage.writing() as transaction:
-        head = load_head(transaction)
-        detector.examine(transaction, head)
-        detector.share_loss(transaction, head)
+        tip = load_tip(transaction)
+        detector.examine(transaction, tip)
+        detector.share_loss(transaction, tip)
 
 
 def copy_evidence(source: Transaction, target: Transaction) -> None:
@@ -407,14 +407,14 @@ def copy_evidence(source: Transaction, target: Transaction) -> None:
     Each item is named by its hash. If the source chose the name, an edited backup could replace the evidence
     from another source with something harmless.
     """
-    head = load_head(target)
+    tip = load_tip(target)
     for kind in EVIDENCE_KINDS:
         for evidence in source.kv_items(kind).values():
-            if kind == MISSING_STATUS_KIND or _is_plausible_checkpoint(evidence, head):
+            if kind == MISSING_STATUS_KIND or _is_plausible_checkpoint(evidence, tip):
                 target.kv_put(kind, sha256(evidence).hexdigest(), evidence)
 
 
-def _is_plausible_checkpoint(data: bytes, head: LogHead | None) -> bool:
+def _is_plausible_checkpoint(data: bytes, tip: LogTip | None) -> bool:
     """Return whether a coordinator could have stored this checkpoint, which must belong to one of its logs.
 
     A checkpoint of an invented log would stop the coordinator forever, because no new log would replace it.
@@ -423,29 +423,29 @@ def _is_plausible_checkpoint(data: bytes, head: LogHead | None) -> bool:
         checkpoint = _read_checkpoint(data)
     except ValueError:
         return False
-    return head is not None and head.find_log(checkpoint.origin) is not None
+    return tip is not None and tip.find_log(checkpoint.origin) is not None
 
 
 def _find_first_loss(
-    transaction: Transaction, head: LogHead | None, evidence: list[tuple[Checkpoint, str]]
+    transaction: Transaction, tip: LogTip | None, evidence: list[tuple[Checkpoint, str]]
 ) -> UserFacingError | None:
     for checkpoint, source in evidence:
-        if loss := _find_loss(transaction, head, checkpoint, source):
+        if loss := _find_loss(transaction, tip, checkpoint, source):
             return loss
     return None
 
 
 def _find_loss(
-    transaction: Transaction, head: LogHead | None, known: Checkpoint, source: str
+    transaction: Transaction, tip: LogTip | None, known: Checkpoint, source: str
 ) -> UserFacingError | None:
     """Return an error if the database lacks the checkpoint ``known``. ``source`` says who reported it."""
     log = None
-    if head is not None:
-        log = head.find_log(known.origin)
+    if tip is not None:
+        log = tip.find_log(known.origin)
         # By starting a new log, the policy administrators accepted any loss in a finished log.
-        if log in head.finished:
+        if log in tip.finished:
             return None
-        if has_checkpoint(transaction, head, known):
+        if has_checkpoint(transaction, tip, known):
             return None
 
     if log is None:

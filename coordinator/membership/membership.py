@@ -12,8 +12,8 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Final
 
-from coordinator.log.head import LogHead, load_head
 from coordinator.log.recovery import read_marks
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.membership.enrollments import enroll, invite_as, retire_credentials
 from coordinator.membership.members import Caller, MemberDirectory
 from coordinator.membership.store import (
@@ -240,14 +240,14 @@ def _holds_key(keys: LogKeys, proposal: Proposal) -> bool:
 
 
 class _DatabaseRead(Frozen):
-    """Membership data and the log head, read together because adopting a policy changes both."""
+    """Membership data and the log tip, read together because adopting a policy changes both."""
 
     snapshot: MembershipSnapshot
-    stored: LogHead | None = None
-    announced: LogHead | None = None
-    """The writer's head at the time of the read.
+    stored: LogTip | None = None
+    announced: LogTip | None = None
+    """The writer's tip at the time of the read.
 
-    This head can be older than ``stored``, but the writer's next head cannot.
+    This tip can be older than ``stored``, but the writer's next tip cannot.
     """
 
 
@@ -281,9 +281,9 @@ class Membership:
         """The member directory, based on the last read of the database and the current policy and blocks."""
         known = self._cached
         reading = self._reading
-        announced = self._writer.head
-        head = reading.stored if announced is reading.announced else announced
-        state = None if head is None else head.state
+        announced = self._writer.tip
+        tip = reading.stored if announced is reading.announced else announced
+        state = None if tip is None else tip.state
 
         if known is None or not known.matches(reading.snapshot, state):
             known = MemberDirectory(reading.snapshot, state)
@@ -304,9 +304,9 @@ class Membership:
             if find_version(transaction) == self._reading.snapshot.version:
                 return
 
-            announced = self._writer.head
+            announced = self._writer.tip
             announced_size = 0 if announced is None else announced.state.size
-            stored = load_head(transaction) if announced_size < transaction.size else announced
+            stored = load_tip(transaction) if announced_size < transaction.size else announced
             snapshot = load_membership(transaction)
             self._reading = _DatabaseRead(snapshot=snapshot, stored=stored, announced=announced)
 

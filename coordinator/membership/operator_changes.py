@@ -3,7 +3,7 @@
 
 from datetime import datetime
 
-from coordinator.log.head import load_head
+from coordinator.log.tip import load_tip
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.store import (
     INVITATION_LIFETIME,
@@ -60,8 +60,8 @@ def invite(transaction: Transaction, sent: Invitation, *, auditor: bool = False,
     withdraw(transaction, name)
 
     # The invitation records the name's current keys, so that it ends if they are replaced or removed.
-    head = load_head(transaction)
-    members = MemberDirectory(load_membership(transaction), head.state if head else None)
+    tip = load_tip(transaction)
+    members = MemberDirectory(load_membership(transaction), tip.state if tip else None)
     credential = EnrollmentCredential(
         name=name,
         key=key,

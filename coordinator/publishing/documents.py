@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Final
 
-from coordinator.log.head import LogHead, prove
+from coordinator.log.tip import LogTip, prove
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
@@ -47,45 +47,45 @@ class StatusSigner:
         self.omission: UserFacingError | None = None
         """An error if the latest status file had no room for a revocation that no witness has cosigned."""
 
-    def find_status(self) -> tuple[LogHead | None, bytes | None]:
-        """Return the log head and its status file, which is None until witnesses cosign a status entry."""
+    def find_status(self) -> tuple[LogTip | None, bytes | None]:
+        """Return the log tip and its status file, which is None until witnesses cosign a status entry."""
         with self._lock:
             self._writer.require_serving()
-            head = self._writer.head
-            if head is None:
+            tip = self._writer.tip
+            if tip is None:
                 return None, None
 
             # Signing a rolled-back log with a fresh date would hide any revocations that the log has lost.
             if error := self._writer.find_reason_not_to_sign():
                 raise error
 
-            at = self._date_for(head)
-            state = head.state
+            at = self._date_for(tip)
+            state = tip.state
             inputs = state.policy.digest, state.witness_state.head, state.cosignatures.proving
             if self._signed is not None:
                 signed_inputs, signed_at, status = self._signed
                 if signed_inputs == inputs and abs(at - signed_at) < STATUS_REFRESH_INTERVAL:
-                    return head, status
+                    return tip, status
 
-            status = self._sign(head, at)
+            status = self._sign(tip, at)
             self._signed = inputs, at, status
-            return head, status
+            return tip, status
 
-    def _date_for(self, head: LogHead) -> datetime:
+    def _date_for(self, tip: LogTip) -> datetime:
         """Choose the status file's date. Verifiers reject future dates, so avoid an unconfirmed clock."""
         now = self._writer.clock.now()
         if self._writer.clock.is_confirmed:
             return now
 
-        newest = head.state.witness_state.at
+        newest = tip.state.witness_state.at
         shortest, longest = _PLAUSIBLE_SILENCE
         return now if shortest < now - newest <= longest else newest
 
-    def _sign(self, head: LogHead, at: datetime) -> bytes | None:
-        with self._writer.storage.reading(head.state.size) as transaction:
-            self._history.move_to(transaction, head.state.first)
-            contents = make_status(head.state, self._history, partial(prove, transaction), at=at)
-            recent_count = len(list(recent_ceremonies(head.state, transaction, at=at)))
+    def _sign(self, tip: LogTip, at: datetime) -> bytes | None:
+        with self._writer.storage.reading(tip.state.size) as transaction:
+            self._history.move_to(transaction, tip.state.first)
+            contents = make_status(tip.state, self._history, partial(prove, transaction), at=at)
+            recent_count = len(list(recent_ceremonies(tip.state, transaction, at=at)))
         if contents is None:
             self.omission = None
             return None
@@ -93,7 +93,7 @@ class StatusSigner:
         signed, status = contents
         self.omission = _omission_error() if len(status.recent) < recent_count else None
 
-        key = self._writer.keys.key_for(head.state.policy.log)
+        key = self._writer.keys.key_for(tip.state.policy.log)
         payload = write_payload(status)
         envelope = sign_payload(payload, key)
         file = write_file(StatusFile(signed=signed, status=envelope))

@@ -9,7 +9,7 @@ them, so someone who edits a backup cannot make the coordinator publish anything
 from datetime import datetime
 from functools import partial
 
-from coordinator.log.head import load_head
+from coordinator.log.tip import load_tip
 from coordinator.publishing.export_progress import ExportRecord, store_export
 from coordinator.publishing.service_store import read_signature_files, store_signature_files, write_value
 from coordinator.storage.storage import Storage, Transaction
@@ -26,8 +26,8 @@ from quorumseal.rules.release_validity import Validity, validity_of
 def restore_signatures(source: Storage, target: Storage, *, at: datetime) -> None:
     """Copy the genuine signatures of the releases that are valid according to the log in ``target``."""
     with source.reading() as backup, target.writing() as restored:
-        head = load_head(restored)
-        if head is None or not head.state.policy.release_keys:
+        tip = load_tip(restored)
+        if tip is None or not tip.state.policy.release_keys:
             return
 
         for commit in find_backward(restored, index_keys.COMMITS):
@@ -36,9 +36,9 @@ def restore_signatures(source: Storage, target: Storage, *, at: datetime) -> Non
                 continue
 
             release = load_ceremony(restored, request.digest)
-            validity = validity_of(release, head.state, restored, at=at)
+            validity = validity_of(release, tip.state, restored, at=at)
             if validity.condition is Validity.GOOD:
-                _restore_release(release, head.state, backup, restored)
+                _restore_release(release, tip.state, backup, restored)
 
 
 def _restore_release(

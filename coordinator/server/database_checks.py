@@ -3,8 +3,8 @@
 
 from datetime import UTC, datetime
 
-from coordinator.log.head import load_head
 from coordinator.log.rollback_detector import find_rollback
+from coordinator.log.tip import load_tip
 from coordinator.membership.operator_changes import read_pending
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage, Transaction
@@ -20,8 +20,8 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
             have.
     """
     with storage.reading() as transaction:
-        head = load_head(transaction)
-        state = None if head is None else head.state
+        tip = load_tip(transaction)
+        state = None if tip is None else tip.state
         if state is not None and _awaits_new_log(settings, transaction, state):
             return state  # The old log will not be extended, so its key and its last entries are not needed.
 

@@ -135,15 +135,15 @@ class ProgressMonitor:
         self._awaited = set[str]()
 
     def _work(self) -> float:
-        head = self._writer.head if self._writer.is_serving else None
-        if head is None:
+        tip = self._writer.tip if self._writer.is_serving else None
+        if tip is None:
             self.latest = Progress()
             return 1.0
 
         # The writer reports a database outage as a fault. The last measurement stays in place meanwhile.
-        with suppress(QuorumsealError), self._writer.storage.reading(head.state.size) as transaction:
+        with suppress(QuorumsealError), self._writer.storage.reading(tip.state.size) as transaction:
             at = self._writer.clock.now()
-            self.latest = self.measure(head.state, transaction, at, find_last_backup(transaction))
+            self.latest = self.measure(tip.state, transaction, at, find_last_backup(transaction))
         return _INTERVAL_SECONDS
 
     def measure(

@@ -15,7 +15,7 @@ from typing import Final
 
 from coordinator.api.service_calls import JobAdmission, ReleaseKeyCalls
 from coordinator.api.servicer import take_statement
-from coordinator.log.head import LogHead, load_head
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.membership.addresses import read_addresses
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.members import MemberDirectory
@@ -88,14 +88,14 @@ class ServiceContext:
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:
         """Open the current state and history of the log."""
         with self._writer.storage.reading() as transaction:
-            head = load_head(transaction)
-            if head is None:
+            tip = load_tip(transaction)
+            if tip is None:
                 raise QuorumsealError("coordinator.not_set_up")
 
             outer = getattr(self._local, "reading", None)
             self._local.reading = transaction
             try:
-                yield head.state, transaction
+                yield tip.state, transaction
             finally:
                 self._local.reading = outer
 
@@ -133,13 +133,13 @@ class ServiceContext:
         """Raise an error unless the invitation with this key ID can still be used to enroll a passkey."""
         with self._writer.storage.reading() as transaction:
             snapshot = load_membership(transaction)
-            head = self._writer.head
+            tip = self._writer.tip
 
         invitation = snapshot.credentials.get(key_id)
         if invitation is None or invitation.page is None:
             raise QuorumsealError("enrollment.unauthorized")
 
-        state = None if head is None else head.state
+        state = None if tip is None else tip.state
         check_usable(invitation, MemberDirectory(snapshot, state), at=self.now())
 
     def enroll(self, envelope: Envelope) -> None:
@@ -202,9 +202,9 @@ class ServiceContext:
         return str(before) != str(error)
 
     def _size(self) -> int:
-        head = self._writer.head
-        return 0 if head is None else head.state.size
+        tip = self._writer.tip
+        return 0 if tip is None else tip.state.size
 
-    def _wake(self, _: LogHead) -> None:
+    def _wake(self, _: LogTip) -> None:
         with self._grown:
             self._grown.notify_all()

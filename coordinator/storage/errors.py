@@ -50,4 +50,4 @@ class StandbyError(UserFacingError):
 
 
 class WriteConflictError(Exception):
-    """Another process changed the log head after this process read it."""
+    """Another process changed the log tip after this process read it."""

@@ -56,7 +56,7 @@ _COUNT_REPLICAS: Final = f"""
 WRITER_LOCK: Final = int.from_bytes(b"writer")
 """The lock that the active coordinator holds in a long-lived transaction (see ``writer_lock``)."""
 FOLLOWER_LOCK: Final = int.from_bytes(b"follows")
-"""The lock that a standby holds while it reads the log head."""
+"""The lock that a standby holds while it reads the log tip."""
 WRITE_MUTEX: Final = int.from_bytes(b"quorums")
 """The lock that serializes write transactions."""
 PROGRAM_NAME: Final = "quorumseal on "

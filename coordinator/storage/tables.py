@@ -40,7 +40,7 @@ identity: Final = Table(
     Column("organisation", Text, key="organization", primary_key=True),
     Column("location", Text, nullable=False),
 )
-head: Final = Table(
+tip: Final = Table(
     "head",
     metadata,
     Column("entries", BigInteger, nullable=False),
@@ -140,7 +140,7 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
         raise OlderDatabaseError(row.version)
 
     # This check comes last, because another version can have other tables.
-    if not required <= existing or not _ends_at_its_head(connection):
+    if not required <= existing or not _ends_at_its_tip(connection):
         raise incomplete()
     return str(row.organization)
 
@@ -166,8 +166,8 @@ def incomplete() -> UserFacingError:
     )
 
 
-def _ends_at_its_head(connection: Connection) -> bool:
+def _ends_at_its_tip(connection: Connection) -> bool:
     newest = select(func.coalesce(func.max(entries.c.position), -1)).scalar_subquery()
-    differences = connection.execute(select(head.c.entries - newest)).scalars()
-    # There must be exactly one head, whose size is one more than the newest entry's position.
+    differences = connection.execute(select(tip.c.entries - newest)).scalars()
+    # There must be exactly one tip, whose size is one more than the newest entry's position.
     return list(differences) == [1]

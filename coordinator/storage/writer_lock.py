@@ -209,7 +209,7 @@ class PostgresWriterLock:
 
     @contextmanager
     def begin_as_standby(self) -> Iterator[Connection]:
-        """Begin a transaction in which a standby can examine the log head."""
+        """Begin a transaction in which a standby can examine the log tip."""
         with self._working() as connection:
             # A commit that waits for a missing replica outlives its client. Without this lock, a standby
             # would add another such session every few seconds, until the server runs out of connections.

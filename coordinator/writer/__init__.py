@@ -21,14 +21,14 @@ A commit to disk is slow, so the writer combines the queued work items into one 
 Every batch goes through these steps, in this order:
 
 1. Begin a transaction, and check that the stored log still has the size that the writer remembers. If the
-   size differs, another process has written, so the writer reloads the log head and starts over.
+   size differs, another process has written, so the writer reloads the log tip and starts over.
 2. Choose one timestamp for the whole batch, and process the timers that are due, such as deadlines.
 3. Run each work item. If a work item raises an exception, its changes are undone, and the exception goes only
    to its own caller.
 4. If entries were added, sign one checkpoint that covers all of them, and store it with the entries.
 5. Commit the transaction.
 6. Record the checkpoint in the high-water mark, a file outside the database.
-7. Make the new head visible to readers, and complete the futures.
+7. Make the new tip visible to readers, and complete the futures.
 
 The order of the last three steps matters. A checkpoint that left the process before the commit could be lost
 in a crash, and the restarted coordinator would then sign a different tree of the same size. An entry that was
@@ -40,7 +40,7 @@ import by ``quorumseal coordinator restore``, and a database outage.
 Failures
 --------
 
-After a database error, the writer cannot know whether the commit succeeded. It therefore distrusts the head
+After a database error, the writer cannot know whether the commit succeeded. It therefore distrusts the tip
 that it has in memory, and reloads it before the next batch. If a batch with several work items fails after
 its transaction began, the writer retries the items one at a time, so that an item that the database rejects
 does not make the others fail. As a result, a work item can run more than once, and must have no side effects
@@ -66,13 +66,13 @@ Several coordinators can share a PostgreSQL database. The coordinator that holds
 ``StandbyError``. Every second, each coordinator makes one of these transitions::
 
     State     Event                                  Action                            Next state
-    standby   acquires the lock                      loads the head, commits a batch   active
-    standby   does not acquire the lock              reads the head                    standby
+    standby   acquires the lock                      loads the tip, commits a batch   active
+    standby   does not acquire the lock              reads the tip                    standby
     active    still holds the lock                   keeps running batches             active
     active    loses the lock                         rejects the queued work           standby
     active    has a wrong clock or lacks the log     releases the lock                 standby
               key, and a healthy standby exists
 
-A standby reads the head so that it knows how far the log had reached. After a database failover, that
+A standby reads the tip so that it knows how far the log had reached. After a database failover, that
 knowledge lets it confirm that the new primary has lost nothing that the standby saw.
 """

@@ -62,8 +62,8 @@ def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, extra_subpacket
     subpackets = _subpacket(2, at) + issuer + extra_subpackets
 
     algorithm = _ALGORITHMS[key.public.scheme][0]
-    head = bytes([4, kind, algorithm, _SHA256]) + len(subpackets).to_bytes(2) + subpackets
-    signed = message + head + b"\4\xff" + len(head).to_bytes(4)
+    hashed_part = bytes([4, kind, algorithm, _SHA256]) + len(subpackets).to_bytes(2) + subpackets
+    signed = message + hashed_part + b"\4\xff" + len(hashed_part).to_bytes(4)
     digest = hashlib.sha256(signed).digest()
 
     if key.public.scheme is Scheme.ED25519:  # Ed25519 signs the digest. ECDSA hashes the message itself.
@@ -71,7 +71,7 @@ def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, extra_subpacket
         numbers = signature[:32], signature[32:]
     else:
         numbers = ecdsa_numbers(key.sign(signed))
-    return _packet(_SIGNATURE, head + b"\0\0" + digest[:2] + b"".join(map(_mpi, numbers)))
+    return _packet(_SIGNATURE, hashed_part + b"\0\0" + digest[:2] + b"".join(map(_mpi, numbers)))
 
 
 def _public_key(key: PublicKey) -> bytes:

@@ -36,7 +36,7 @@ _PORTS: Final = {"http": 80, "https": 443}
 _HOST: Final = re.compile(r"[A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]+\]")
 _TARGET: Final = re.compile(r"[!-~]*")
 _CHUNK_BYTES: Final = 1 << 20
-_MAX_HEAD_BYTES: Final = 1 << 14
+_MAX_HEADER_BYTES: Final = 1 << 14
 _MAX_LOOKUP_SECONDS_BEHIND_PROXY: Final = 2.0
 _FETCH_HEADERS: Final = {"User-Agent": "quorumseal", "Accept-Encoding": "identity"}
 
@@ -179,9 +179,9 @@ class HttpClient(Frozen):
 
             with closing(response):
                 received = {name.lower(): value for name, value in response.headers.items()}
-                head = HttpResponse(status=response.status, headers=received)
+                without_body = HttpResponse(status=response.status, headers=received)
                 try:
-                    yield head, read_chunks(response)
+                    yield without_body, read_chunks(response)
                 except OSError as error:  # For example, the disk filled up while the caller stored the body.
                     raise HttpRequestError(describe_network_error(error)) from None
 
@@ -353,15 +353,15 @@ def _tunnel(connected: socket.socket, url: HttpUrl, proxy: _Proxy) -> None:
         lines.append(f"Proxy-Authorization: Basic {b64encode(proxy.login.encode()).decode()}")
     connected.sendall("\r\n".join([*lines, "", ""]).encode())
 
-    head = b""
-    while not head.endswith(b"\r\n\r\n"):
+    header = b""
+    while not header.endswith(b"\r\n\r\n"):
         byte = connected.recv(1)
-        if not byte or len(head) > _MAX_HEAD_BYTES:
+        if not byte or len(header) > _MAX_HEADER_BYTES:
             raise HttpRequestError("the proxy sent an incomplete response")
-        head += byte
+        header += byte
 
-    if re.match(rb"HTTP/1\.[01] 2\d\d", head) is None:
-        status = head[9:12].decode("latin-1")
+    if re.match(rb"HTTP/1\.[01] 2\d\d", header) is None:
+        status = header[9:12].decode("latin-1")
         raise HttpRequestError(f"the proxy responded with HTTP status {status!a}")
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from coordinator.log.head import LogHead
+from coordinator.log.tip import LogTip
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
@@ -84,9 +84,9 @@ class DatabaseOrg(InMemoryOrg):
         eventually(lambda: self.writer.is_serving)
 
     @property
-    def head(self) -> LogHead:
-        assert self.writer.head is not None
-        return self.writer.head
+    def head(self) -> LogTip:
+        assert self.writer.tip is not None
+        return self.writer.tip
 
     def submit(self, envelope: Envelope) -> Statement:
         self.writer.run(lambda batch: batch.state_machine.submit(envelope)).result(MAX_WAIT_SECONDS)

@@ -167,10 +167,10 @@ def load_zstd() -> ModuleType | None:
         return None
 
 
-def find_compression(head: bytes) -> str:
-    """Return the extension of the compression format that ``head`` indicates, such as ``.gz``, or ``""``."""
+def find_compression(first_bytes: bytes) -> str:
+    """Return the extension of the data's compression format, such as ``.gz``, or an empty string."""
     for magic, extension in _COMPRESSIONS.items():
-        if head.startswith(magic):
+        if first_bytes.startswith(magic):
             return extension
     return ""
 

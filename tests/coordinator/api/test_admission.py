@@ -79,7 +79,7 @@ def test_an_initial_signer_cannot_write_to_the_log_before_the_organization_is_cr
         "SubmitCosignature": wire.SubmitCosignatureRequest(checkpoint=org.cosignature("alice")),
     }
     assert error_of(call_raw_rpc, without_log, method, messages[method].SerializeToString()).code == code
-    assert without_log.writer.head is None
+    assert without_log.writer.tip is None
 
 
 def test_no_ci_job_is_admitted_before_the_organization_is_created(without_log: GrpcOrg) -> None:

@@ -427,7 +427,7 @@ def test_a_coordinator_that_may_not_sign_deletes_no_file_and_no_partial_upload(o
     files = [stored.with_name(newer), org.artifact_directory / "partial" / "rita" / f"{'0' * 64}.{newer}"]
     with org.writer.storage.writing() as transaction:
         forget_location(transaction.connection)
-    org.writer._is_head_known = False
+    org.writer._is_tip_known = False
     org.writer.run(lambda _: None).result()
     for file in files:
         file.write_bytes(b"newer")

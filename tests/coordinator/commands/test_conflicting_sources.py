@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.head import load_head
+from coordinator.log.tip import load_tip
 from coordinator.membership.store import StoredProposal, load_membership, put
 from coordinator.storage.restore_detection import ANSWERED, EXCUSED
 from coordinator.storage.storage import Storage
@@ -52,7 +52,7 @@ def export(org: InMemoryOrg, name: str) -> str:
 
 def stored_state() -> LogState:
     with closing(Storage(settings().database, "acme")) as storage, storage.reading() as reader:
-        head = load_head(reader)
+        head = load_tip(reader)
     assert head is not None
     return head.state
 

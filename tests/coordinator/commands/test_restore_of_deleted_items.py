@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.log import rollback_detector
-from coordinator.log.head import load_head
+from coordinator.log.tip import load_tip
 from coordinator.membership.enrollments import enroll, retire_credentials
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.operator_changes import invite
@@ -49,7 +49,7 @@ pytestmark = pytest.mark.slow
 
 
 def members(transaction: Transaction) -> MemberDirectory:
-    head = load_head(transaction)
+    head = load_tip(transaction)
     assert head is not None
     return MemberDirectory(load_membership(transaction), head.state)
 
@@ -303,7 +303,7 @@ def test_an_edited_backup_does_not_overwrite_the_databases_evidence_of_a_rollbac
     run_operator_command("coordinator backup monday")
     kind = rollback_detector._PRESENTED_KIND
     with settings().open_database() as storage, storage.writing() as transaction:
-        head = load_head(transaction)
+        head = load_tip(transaction)
         assert head is not None
         current = head.state.checkpoint
         lost = Checkpoint(current.origin, current.size + 3, b"x" * 32)
@@ -324,7 +324,7 @@ def test_an_edited_backup_does_not_overwrite_the_databases_evidence_of_a_rollbac
 def test_an_edited_backup_does_not_overwrite_another_backups_evidence_of_a_rollback(backups: str) -> None:
     set_up_with_log()
     with settings().open_database() as storage, storage.reading() as reader:
-        head = load_head(reader)
+        head = load_tip(reader)
     assert head is not None
     current = head.state.checkpoint
     lost = Checkpoint(current.origin, current.size + 3, b"x" * 32)

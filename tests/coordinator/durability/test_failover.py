@@ -179,7 +179,7 @@ def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
         patch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1)
         writer = replicated.start()
         assert not writer.is_serving
-        assert writer.head is None
+        assert writer.tip is None
     cluster.add_replica()
     wait_until_it_serves(writer)
 

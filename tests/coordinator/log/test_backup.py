@@ -13,8 +13,8 @@ import pytest
 from sqlalchemy import select
 
 from coordinator.log.backup import organization_of_backup, write_backup
-from coordinator.log.head import LogHead, load_head
 from coordinator.log.recovery import rebuild_database
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.publishing.service_store import ServiceStore
 from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import link_token
@@ -31,9 +31,9 @@ pytestmark = pytest.mark.slow
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
 
-def restore_backup(database: str, file: Path, organization: str) -> tuple[LogHead | None, str | None]:
+def restore_backup(database: str, file: Path, organization: str) -> tuple[LogTip | None, str | None]:
     restored = rebuild_database(database, organization, [file], at=START + DAY)
-    return restored.head, restored.former
+    return restored.tip, restored.former
 
 
 @pytest.fixture
@@ -62,7 +62,7 @@ def test_a_backup_can_be_restored_into_postgresql(
     assert restore_backup(postgresql_url, backup, "acme") == (db_org.head, None)
     assert restore_backup(postgresql_url, backup, "acme")[1] == "schema before_1 of the database"
     with closing(Storage(postgresql_url, "acme")) as storage, storage.reading() as transaction:
-        assert load_head(transaction) == db_org.head
+        assert load_tip(transaction) == db_org.head
 
 
 @on_sqlite
@@ -81,7 +81,7 @@ def test_a_restore_ends_the_read_of_a_lost_coordinator_but_not_the_read_of_anoth
             with refuses("coordinator.cannot_write", "session has locked the log"):
                 restore_backup(postgresql_url, backup, "acme")
         assert restore_backup(postgresql_url, backup, "acme")[0] == db_org.head
-        load_head(abandoned)
+        load_tip(abandoned)
 
 
 @on_sqlite

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.head import load_head
 from coordinator.log.log_import import import_log, organization_in
+from coordinator.log.tip import load_tip
 from coordinator.storage.storage import Storage
 from quorumseal.frozen import replace
 from quorumseal.rpc.transfer_files import Item
@@ -54,7 +54,7 @@ def test_import_restores_all_logs_and_attachments_and_is_idempotent(
     for items in transfers:
         import_log(empty, items, at=source.now)
     with empty.reading() as transaction:
-        assert load_head(transaction) == source.head
+        assert load_tip(transaction) == source.head
         assert transaction.attachments([TEXT.digest])
 
 

@@ -28,8 +28,8 @@ from sqlalchemy import (
 )
 
 from coordinator.log.backup import write_backup
-from coordinator.log.head import LogHead, load_head
 from coordinator.log.recovery import rebuild_database
+from coordinator.log.tip import LogTip, load_tip
 from coordinator.log.upgrade import upgrade_database
 from coordinator.storage import migrations, tables
 from coordinator.storage.engines import Engines, file_of
@@ -84,9 +84,9 @@ def rows_of(database: str) -> dict[str, set[tuple[object, ...]]]:
         return {name: {*map(tuple, connection.exec_driver_sql(query))} for name, query in queries.items()}
 
 
-def head_of(database: str) -> LogHead | None:
+def head_of(database: str) -> LogTip | None:
     with closing(Storage(database, "acme")) as storage, storage.reading() as transaction:
-        return load_head(transaction)
+        return load_tip(transaction)
 
 
 @pytest.fixture

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from coordinator.log.head import LogHead
 from coordinator.log.rollback_detector import DISCARDED_KIND
+from coordinator.log.tip import LogTip
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.membership import (
     MAX_PROPOSALS_PER_CALLER,
@@ -200,7 +200,7 @@ def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_a
         follow = grpc_org.writer.reader.follow
         transport = grpc_org.link("alice")
 
-        def call_then_follow(head: LogHead | None, added: Sequence[bytes]) -> None:
+        def call_then_follow(head: LogTip | None, added: Sequence[bytes]) -> None:
             membership.refresh()
             known.append(membership.find_caller(secret("alice/witness").public.raw) is not None)
             follow(head, added)

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.head import load_head
 from coordinator.log.rollback_detector import find_rollback
+from coordinator.log.tip import load_tip
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.batch import Batch
@@ -185,7 +185,7 @@ def check_kept(database: str, directory: Path, acknowledged: list[str]) -> None:
     with closing(Storage(database, "acme")) as storage:
         assert find_rollback(storage, directory / "mark") is None
         with storage.reading() as transaction:
-            head = load_head(transaction)
+            head = load_tip(transaction)
             assert head is not None
             logged = [stored.entry.ceremony for stored in transaction.find("releases")]
     assert len({*logged}) == len(logged)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Loads and advances the log head: the latest log state together with its signed checkpoint.
+"""Loads and advances the log tip: the latest log state together with its signed checkpoint.
 
 This module also stores the log's Merkle tree in the database, and builds inclusion proofs from it. Each
 entry's row holds the entry's leaf hash, followed by the root hashes of the subtrees that the entry completes.
@@ -69,7 +69,7 @@ def _read_nodes(
     return hashes
 
 
-class LogHead(Frozen):
+class LogTip(Frozen):
     """The latest stored state of the log, with the checkpoint that covers all of its entries."""
 
     state: LogState
@@ -94,8 +94,8 @@ class LogHead(Frozen):
         return next((log for log in self.logs if log.origin == origin), None)
 
 
-def load_head(transaction: Transaction) -> LogHead | None:
-    """Load the log head, or return None if the organization has not been created yet.
+def load_tip(transaction: Transaction) -> LogTip | None:
+    """Load the log tip, or return None if the organization has not been created yet.
 
     Raises:
         UserFacingError: The stored snapshot, Merkle tree, and checkpoint are inconsistent.
@@ -103,36 +103,36 @@ def load_head(transaction: Transaction) -> LogHead | None:
     if not transaction.size:
         return None
 
-    checkpoint, snapshot = transaction.read_head()
+    checkpoint, snapshot = transaction.read_tip()
     try:
         state = read_snapshot(snapshot, transaction)
         signed = open_log_checkpoint(checkpoint, state.policy.log)
     except QuorumsealError as error:
         raise incomplete() from error
 
-    head = LogHead(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
+    tip = LogTip(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
     tree = read_frontier(transaction, state.first, signed.size)
     if state.size != transaction.size or state.checkpoint != signed or state.witness_state.tree != tree:
         raise incomplete()
-    return head
+    return tip
 
 
-def move_head(transaction: Transaction, head: LogHead | None, state: LogState, checkpoint: bytes) -> LogHead:
-    """Store the buffered entries that lead to ``state``, and return the new head.
+def move_tip(transaction: Transaction, tip: LogTip | None, state: LogState, checkpoint: bytes) -> LogTip:
+    """Store the buffered entries that lead to ``state``, and return the new tip.
 
     The entries must all belong to one log, which is either the current log or a new log that replaces it.
     """
     finished: tuple[StoredLog, ...]
-    if head is None:
+    if tip is None:
         tree = Frontier()
         finished = ()
-    elif head.state.first == state.first:
-        tree = head.state.witness_state.tree
-        finished = head.finished
+    elif tip.state.first == state.first:
+        tree = tip.state.witness_state.tree
+        finished = tip.finished
     else:  # A new log replaces the current one.
-        transaction.finish_log(head.log)
+        transaction.finish_log(tip.log)
         tree = Frontier()
-        finished = head.logs
+        finished = tip.logs
 
     added = transaction.added[: state.size - transaction.size]
     grown, nodes = grow_tree(tree, (stored.entry.data for stored in added))
@@ -140,7 +140,7 @@ def move_head(transaction: Transaction, head: LogHead | None, state: LogState, c
         raise ValueError("the added entries do not match the log state")
 
     transaction.write_entries(nodes, checkpoint=checkpoint, snapshot=write_snapshot(state))
-    return LogHead(state=state, checkpoint=checkpoint, finished=finished)
+    return LogTip(state=state, checkpoint=checkpoint, finished=finished)
 
 
 def open_log_checkpoint(note: bytes, log: LogConfig) -> Checkpoint:
@@ -149,9 +149,9 @@ def open_log_checkpoint(note: bytes, log: LogConfig) -> Checkpoint:
     return open_checkpoint(note, log.origin, [] if key is None else [key])
 
 
-def has_checkpoint(transaction: Transaction, head: LogHead, checkpoint: Checkpoint) -> bool:
+def has_checkpoint(transaction: Transaction, tip: LogTip, checkpoint: Checkpoint) -> bool:
     """Return whether the checkpoint matches the current log, either now or at an earlier size."""
-    current = head.state.checkpoint
+    current = tip.state.checkpoint
     if checkpoint.origin != current.origin or checkpoint.size >= current.size:
         return checkpoint == current
-    return read_frontier(transaction, head.state.first, checkpoint.size).root() == checkpoint.root
+    return read_frontier(transaction, tip.state.first, checkpoint.size).root() == checkpoint.root
