@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Drafts and checks an administrator's proposal for a new log, which can retire old releases.
 
-A new log inherits a list of outcomes (specification rule W5). Leaving old releases and ended holds out of
-that list makes the status file smaller, and consumers keep their trust files. Because the list changes, so
-does its hash chain, and the cutoff (``good_until``) of each revoked key must be restated.
+A new log inherits a list of outcomes, as in the worked example in the docstring of ``quorumseal.kernel``.
+To *retire* a release is to leave its outcome out of that list. This makes the status file smaller, and
+verifiers then refuse the release. Holds that have ended can be retired too. Because the list changes, so do
+its heads, and the cutoff of each revoked key (the head ``good_until``) must be restated.
+
+Only *settled* outcomes can be retired, which are those from before the active policy was logged. Witnesses
+require a new log to inherit all later ones (specification rule W5).
 
 A malicious proposer could use this to drop a revocation, to reorder or invent outcomes, or to move a cutoff
 so that a thief's release becomes valid. Every signer therefore takes only the set of retired outcomes from a
@@ -52,8 +56,8 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
         kept.update(stored.entry.digest for stored in commits)
     selected = {digest for digest, stored in context.commits.items() if stored.entry.at < before} - kept
 
-    # W5 keeps every outcome since the last policy entry, because no administrator has signed for those yet.
-    unsettled = context.outcomes[context.heads.index(state.witness_state.settled) :]
+    # Renewing the policy would settle the remaining outcomes.
+    unsettled = context.outcomes[_count_settled(context) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
         raise PolicyError("policy.renew_first", "renew_first")
 
@@ -63,14 +67,18 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
     return retired
 
 
+def _count_settled(context: PolicyContext) -> int:
+    """Return how many outcomes are settled. ``heads[n]`` is the head that covers the first n outcomes."""
+    return context.heads.index(context.state.witness_state.settled)
+
+
 def _retirable(context: PolicyContext) -> set[str]:
-    """Return the releases and ended holds that precede the last policy entry."""
-    witness_state = context.state.witness_state
-    settled = context.outcomes[: context.heads.index(witness_state.settled)]
+    """Return the commit digests of the settled releases, and of the settled holds that have ended."""
+    latest_entry_at = context.state.witness_state.at
 
     retirable = set()
-    for outcome in settled:
-        is_active_stop = outcome.revocation and outcome.revocation.is_active_at(witness_state.at)
+    for outcome in context.outcomes[: _count_settled(context)]:
+        is_active_stop = outcome.revocation and outcome.revocation.is_active_at(latest_entry_at)
         if not is_active_stop:
             retirable.add(outcome.commit)
     return retirable
@@ -84,13 +92,15 @@ def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at:
     ).policy
     inherited = tuple(outcome for outcome in context.outcomes if outcome.commit not in retired)
 
-    # Each old head maps to the new head after the last retained outcome that the old head covered.
-    counts = accumulate((outcome.commit not in retired for outcome in context.outcomes), initial=0)
-    heads = heads_of(inherited)
-    restated = {head: heads[count] for head, count in zip(context.heads, counts, strict=True)}
-
+    # A cutoff must cover the same outcomes as before, apart from the retired ones. If an old head covered
+    # five outcomes, of which three are kept, it becomes the new head that covers three outcomes.
+    kept_counts = accumulate((outcome.commit not in retired for outcome in context.outcomes), initial=0)
+    new_heads = heads_of(inherited)
+    restated = {old: new_heads[count] for old, count in zip(context.heads, kept_counts, strict=True)}
     revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
-    policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys)
+
+    # The administrators sign the inherited list by signing its last head, as ``seen``.
+    policy = replace(policy, seen=new_heads[-1], revoked_keys=revoked_keys)
     return Proposal(policy_payload=write_payload(policy), inherited=inherited)
 
 
