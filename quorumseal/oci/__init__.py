@@ -7,5 +7,6 @@ and configuration, and ``referrers`` reads and writes the files that a registry 
 ``tagged_lists`` keeps the lists that are stored under tags, and ``withdrawal`` removes a release's proofs.
 The coordinator never contacts a registry.
 
-``image_parser`` accepts only images that all container runtimes interpret in the same way.
+``image_parser`` accepts only images that all container runtimes interpret in the same way. It relies on
+``manifests`` to read the documents, and on ``image_settings`` for the values that a review compares.
 """

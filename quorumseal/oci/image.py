@@ -2,7 +2,8 @@
 """Reads an image's platforms, layers, and configuration without downloading the layers."""
 
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.oci.image_parser import MANIFESTS, Descriptor, Image, read_image, refuse_image
+from quorumseal.oci.image_parser import Image, read_image
+from quorumseal.oci.manifests import MANIFESTS, Descriptor, refuse_image
 from quorumseal.oci.reference import ImageReference
 from quorumseal.oci.registry import Repository
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage

@@ -23,7 +23,7 @@ from urllib.parse import quote, urlencode, urljoin
 from quorumseal.frozen import Frozen, replace
 from quorumseal.oci.credentials import RegistryCredentials, find_credentials
 from quorumseal.oci.errors import ImageError
-from quorumseal.oci.image_parser import (
+from quorumseal.oci.manifests import (
     INDEX,
     INDEXES,
     MANIFESTS,

@@ -25,7 +25,7 @@ from typing import Any, TypeAlias
 from quorumseal.errors import UserFacingError
 from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.errors import ImageError
-from quorumseal.oci.image_parser import MANIFESTS, digest_in
+from quorumseal.oci.manifests import MANIFESTS, digest_in
 from quorumseal.oci.referrers import annotations_of
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.oci.tagged_lists import Entry, FallbackIndex, SignatureList, TaggedList, descriptor_of

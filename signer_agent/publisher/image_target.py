@@ -35,7 +35,7 @@ from quorumseal.oci import referrers
 from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.errors import ImageError
 from quorumseal.oci.image import inspect_image
-from quorumseal.oci.image_parser import INDEXES, objects_in, read_descriptor
+from quorumseal.oci.manifests import INDEXES, objects_in, read_descriptor
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Allowlist, FetchedManifest, Repository
 from quorumseal.oci.withdrawal import remove_marked

@@ -22,7 +22,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from quorumseal.frozen import Frozen
 from quorumseal.frozen import field as value_field
-from quorumseal.oci.image_parser import CONFIG, INDEX
+from quorumseal.oci.manifests import CONFIG, INDEX
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE

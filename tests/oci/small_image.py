@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from quorumseal.frozen import Frozen
-from quorumseal.oci.image_parser import INDEX, MANIFEST
+from quorumseal.oci.manifests import INDEX, MANIFEST
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.oci.fake_registry import FakeRegistry

@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.oci.attachment_record import AttachmentRecord
-from quorumseal.oci.image_parser import MAX_MANIFEST_BYTES
+from quorumseal.oci.manifests import MAX_MANIFEST_BYTES
 from quorumseal.oci.referrers import push_attachment
 from quorumseal.oci.tagged_lists import FallbackIndex
 from quorumseal.oci.withdrawal import remove_marked

@@ -12,7 +12,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.oci import referrers
 from quorumseal.oci import registry as registries
 from quorumseal.oci.attachment_record import AttachmentRecord
-from quorumseal.oci.image_parser import INDEX, MANIFEST, MAX_MANIFEST_BYTES
+from quorumseal.oci.manifests import INDEX, MANIFEST, MAX_MANIFEST_BYTES
 from quorumseal.oci.referrers import (
     add_signature,
     fetch_attachments,

@@ -10,7 +10,7 @@ import pytest
 
 from quorumseal.oci.credentials import RegistryCredentials
 from quorumseal.oci.errors import ImageError
-from quorumseal.oci.image_parser import INDEX, MAX_MANIFEST_BYTES
+from quorumseal.oci.manifests import INDEX, MAX_MANIFEST_BYTES
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.proofs.strict_json.values import digest_of

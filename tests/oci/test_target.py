@@ -13,7 +13,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image import hash_of
-from quorumseal.oci.image_parser import INDEX
+from quorumseal.oci.manifests import INDEX
 from quorumseal.oci.referrers import fetch_attachments, push_attachment
 from quorumseal.oci.tagged_lists import build_manifest
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE

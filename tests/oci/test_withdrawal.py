@@ -6,7 +6,7 @@ import json
 import pytest
 
 from quorumseal.oci.attachment_record import AttachmentRecord
-from quorumseal.oci.image_parser import INDEX, MANIFEST
+from quorumseal.oci.manifests import INDEX, MANIFEST
 from quorumseal.oci.referrers import add_signature, fetch_attachments, push_attachment
 from quorumseal.oci.registry import FetchedManifest
 from quorumseal.oci.tagged_lists import FallbackIndex, build_manifest, descriptor_of

@@ -7,7 +7,8 @@ from unittest.mock import Mock, patch
 
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
-from quorumseal.oci.image_parser import Image, Platform, read_configuration
+from quorumseal.oci.image_parser import Image, Platform
+from quorumseal.oci.image_settings import read_configuration
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import arrange_findings, claim, read_findings, warning, write_findings
 from quorumseal.record.severity import Severity

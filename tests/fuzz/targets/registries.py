@@ -13,7 +13,7 @@ from typing import Final
 from quorumseal.oci import referrers
 from quorumseal.oci.attachment_record import AttachmentRecord
 from quorumseal.oci.image import inspect_image
-from quorumseal.oci.image_parser import INDEX, MANIFEST
+from quorumseal.oci.manifests import INDEX, MANIFEST
 from quorumseal.oci.registry import Repository
 from quorumseal.oci.withdrawal import remove_marked
 from quorumseal.proofs.strict_json.values import digest_of

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.interop.oidc_token import fetch_keys, open_token
-from quorumseal.oci.image_parser import INDEX, MANIFEST
+from quorumseal.oci.manifests import INDEX, MANIFEST
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of

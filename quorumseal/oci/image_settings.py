@@ -1,0 +1,228 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the fields of an image's documents into settings, which a review compares with the previous release.
+
+A *setting* is anything that a container runtime could act on, such as the entry point. A changed setting
+causes a warning. A *label* only describes the image, so a changed label is only listed. Both are stored as
+pairs of a name and a text, such as ``"Env PATH"`` and ``"/bin"``. A review pairs the old and the new image's
+settings by these names and shows them to approvers, so each name says where in the image its value is.
+
+No field is ignored because it is unknown. Each one is interpreted, or is known to only record the build, or
+becomes a setting. That is not enough for another spelling of a known field, such as ``cmd`` for ``Cmd``.
+Approvers might accept it once, and a later change to the known field could then activate it. Such spellings
+are refused.
+"""
+
+import json
+import re
+import shlex
+from collections.abc import Mapping
+from typing import Any, Final
+
+from quorumseal.errors import quoted
+from quorumseal.frozen import Frozen
+from quorumseal.oci.manifests import (
+    CONTENT_FIELDS,
+    check_field_names,
+    read_json,
+    read_object,
+    read_strings,
+    read_text_map,
+    refuse_image,
+)
+
+_SCHEMA_VERSION: Final = 2
+DESCRIPTIVE_ANNOTATION: Final = re.compile(r"org\.opencontainers\.image\.(?!ref\.)")
+"""Matches the standard annotations that only describe an image, such as the time when it was built."""
+_PLATFORM_FIELDS: Final = ("os", "architecture", "variant", "os.version")
+_SELECTOR_FIELDS: Final = (*_PLATFORM_FIELDS, "os.features")
+"""The fields by which a runtime chooses a platform."""
+_SETTING_TYPES: Final[Mapping[str, type]] = {
+    "User": str,
+    "Entrypoint": list,
+    "Cmd": list,
+    "Env": list,
+    "WorkingDir": str,
+    "ExposedPorts": dict,
+    "Volumes": dict,
+    "StopSignal": str,
+    "Healthcheck": dict,
+    "Shell": list,
+    "OnBuild": list,
+}
+_CONTAINER_RECORDS: Final = ("Image", "Hostname")
+"""Some builders record their temporary container in these fields. No runtime acts on them."""
+_OPTIONAL_SETTINGS: Final = (
+    *("AttachStdin", "AttachStdout", "AttachStderr", "Tty", "OpenStdin", "StdinOnce"),
+    *("Domainname", "ArgsEscaped", "NetworkDisabled", "MacAddress"),
+)
+"""Some versions of Docker write these settings even if they are empty, which is the same as omitting them."""
+_BUILD_RECORDS: Final = (
+    *("created", "author", "comment", "history", "container", "parent", "docker_version"),
+    *("moby.buildkit.cache.v0", "moby.buildkit.buildinfo.v1"),
+)
+"""The fields of a configuration that only record how the image was built."""
+
+
+class Configuration(Frozen):
+    """The parsed configuration of an image. Its strings come from the image's builder and are untrusted."""
+
+    platform: str
+    selector: dict[str, Any]
+    """The fields that say which platform the image is for."""
+    settings: dict[str, str]
+    """What controls whether a runtime chooses this image, and how it starts. Lists are shell-quoted."""
+    labels: dict[str, str]
+    """The labels, and the other fields that only describe the image."""
+    diff_ids: tuple[str, ...] | None
+    """The digests of the uncompressed layers, or None if the configuration describes no file system."""
+
+
+def read_configuration(data: bytes) -> Configuration:
+    """Parse a configuration, and refuse settings that runtimes could interpret differently.
+
+    The result lacks the unknown fields at the top level, which are settings only if this is an image's
+    configuration.
+    """
+    fields = read_object(read_json(data), *_SELECTOR_FIELDS, "config", "container_config", "rootfs")
+    runtime = read_object(fields.get("config") or {}, *_SETTING_TYPES, "Labels")
+    for structure in runtime, runtime.get("Healthcheck"), fields.get("container_config"):
+        check_field_names(structure)
+
+    # Podman prefers the health check of the container in which the image was built.
+    healthcheck = read_object(fields.get("container_config") or {}, "Healthcheck").get("Healthcheck")
+    if healthcheck is not None and healthcheck != runtime.get("Healthcheck"):
+        refuse_image("it has two different health checks")
+
+    diff_ids = None
+    if "rootfs" in fields:
+        rootfs = read_object(fields["rootfs"], "diff_ids")
+        diff_ids = read_strings(rootfs.get("diff_ids") or [])
+
+    settings = _read_settings(runtime)
+    labels = {f"label {name}": text for name, text in read_text_map(runtime.get("Labels")).items()}
+    for name in _CONTAINER_RECORDS:
+        if runtime.get(name):
+            labels[f"config {name}"] = json.dumps(runtime[name])
+
+    return Configuration(
+        platform=read_platform_name(fields),
+        selector=read_selector(fields),
+        settings=settings,
+        labels=labels,
+        diff_ids=diff_ids,
+    )
+
+
+def _read_settings(runtime: Mapping[str, Any]) -> dict[str, str]:
+    """Return the known runtime settings, followed by the unknown ones, on which a runtime could also act."""
+    settings = {name: _read_setting(name, runtime[name]) for name in _SETTING_TYPES if runtime.get(name)}
+    settings.pop("Env", None)  # Each variable is a setting of its own, so that it is compared by itself.
+    settings |= _read_environment(runtime.get("Env") or [])
+
+    for name, value in runtime.items():
+        is_unset = name in _OPTIONAL_SETTINGS and not value
+        if not is_unset and name not in (*_SETTING_TYPES, *_CONTAINER_RECORDS, "Labels"):
+            settings[f"config {name}"] = json.dumps(value)
+    return settings
+
+
+def _read_environment(variables: list[str]) -> dict[str, str]:
+    """Return the variables. Refuse one with no value or with two, which programs resolve differently."""
+    values = dict[str, str]()
+    for variable in variables:
+        name, separator, value = variable.partition("=")
+        if name[:1].isspace():  # Podman strips the space, so this could be a second value for another name.
+            refuse_image(f"the name of its environment variable {quoted(name)} starts with white space")
+
+        first_value = values.setdefault(name, value)
+        if not separator or value != first_value:
+            refuse_image(f"its environment variable {quoted(name)} does not have exactly one value")
+    return {f"Env {name}": value for name, value in values.items()}
+
+
+def _read_setting(name: str, value: Any) -> str:
+    if not isinstance(value, _SETTING_TYPES[name]):
+        refuse_image(f"its setting {name} has the wrong type")
+
+    if isinstance(value, dict):
+        return json.dumps(value, sort_keys=True)
+    if isinstance(value, str):
+        return value
+    return shlex.join(read_strings(value))
+
+
+def read_selector(value: object) -> dict[str, Any]:
+    fields = read_object(value, *_SELECTOR_FIELDS)
+    return {name: fields[name] for name in _SELECTOR_FIELDS if fields.get(name)}
+
+
+def selector_for(name: str) -> dict[str, str]:
+    """Return the selector that says no more and no less than a platform's name."""
+    parts = name.split("/") if name else []
+    return dict(zip(("os", "architecture", "variant"), parts, strict=False))
+
+
+def read_platform_name(value: object) -> str:
+    fields = read_object(value, *_PLATFORM_FIELDS)
+    parts = read_strings([fields[key] for key in _PLATFORM_FIELDS if fields.get(key)])
+    name = "/".join(parts)
+    # Screens show the name without quotes, and a slash would make it ambiguous.
+    if not all(re.fullmatch(r"[\w.+-]{1,64}", part, re.ASCII) for part in parts):
+        refuse_image(f"its platform {quoted(name)} has an invalid name")
+    return name
+
+
+def describe_other_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
+    """Return a setting for each field that is not ``known``, because some runtime could act on it."""
+    check_field_names(fields)
+    others = [name for name in fields if name not in known]
+    return {f"{source} field {name}": json.dumps(fields[name]) for name in others}
+
+
+def describe_other_manifest_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
+    """Like ``describe_other_fields``, but know the fields that both a manifest and an index have."""
+    if fields.get("schemaVersion") == _SCHEMA_VERSION:
+        known += ("schemaVersion",)
+    return describe_other_fields(source, fields, "mediaType", "annotations", *known)
+
+
+def describe_other_image_fields(manifest: Mapping[str, Any], *known: str) -> dict[str, str]:
+    """Return the settings for a manifest and for its descriptors, which must have been validated."""
+    descriptors = {"Config descriptor": manifest["config"]}
+    for number, layer in enumerate(manifest["layers"], 1):
+        descriptors[f"Layer {number}"] = layer
+
+    settings = describe_other_manifest_fields("Manifest", manifest, "config", "layers", *known)
+    for source, descriptor in descriptors.items():
+        settings |= describe_other_fields(source, descriptor, *CONTENT_FIELDS, "annotations")
+    return settings
+
+
+def describe_other_config_fields(data: bytes) -> dict[str, str]:
+    """Return the settings for an image's configuration, which ``read_configuration`` must have accepted."""
+    fields = read_json(data)
+    known = [*_SELECTOR_FIELDS, *_BUILD_RECORDS, "config", "rootfs"]
+    if isinstance(fields.get("config"), dict):  # Otherwise, Buildah takes all settings from container_config.
+        known.append("container_config")
+    settings = describe_other_fields("Config", fields, *known)
+
+    rootfs = fields.get("rootfs", {})
+    known = ["diff_ids", "type"] if rootfs.get("type") == "layers" else ["diff_ids"]
+    return settings | describe_other_fields("Rootfs", rootfs, *known)
+
+
+def describe_entry(entry: Mapping[str, Any], name: str) -> dict[str, str]:
+    """Return an entry of an index as a setting, unless the entry says only what its platform's name does.
+
+    Runtimes choose an entry by more than its platform. Podman, for example, prefers one that has a certain
+    annotation. The setting therefore has everything that is not known to be harmless, exactly as written.
+    """
+    fields = {key: value for key, value in entry.items() if key not in CONTENT_FIELDS}
+    annotations = read_text_map(fields.pop("annotations", None))
+    others = {key: text for key, text in annotations.items() if not DESCRIPTIVE_ANNOTATION.match(key)}
+    if others:
+        fields["annotations"] = others
+
+    if fields == {"platform": selector_for(name)}:
+        return {}
+    return {"Entry in the index": json.dumps(fields)}
