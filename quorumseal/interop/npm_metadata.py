@@ -22,13 +22,18 @@ FIELDS: Final = (
     *("bundleDependencies", "bundledDependencies", "dependenciesMeta", "peerDependenciesMeta"),
 )
 _BUNDLED: Final = ("bundleDependencies", "bundledDependencies")
+_PRESENT_BUT_EMPTY: Final = "empty"
 
 
 def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
-    """Return what a registry's manifest of one version tells installers."""
+    """Return what a registry's manifest of one version tells installers.
+
+    Besides the fields, that is the tarball's digest, and whether the tarball is at the registry itself.
+    """
     url = manifest["dist"]["tarball"]
-    # npm ignores the digest of a URL that looks like Git. GitLab serves Git repositories and tarballs from
-    # one host, and only the tarballs have "/-/" in their path.
+    # The tarball must be under the registry's URL, because npm ignores the digest of a URL that looks like a
+    # Git repository. GitLab keeps tarballs elsewhere on its host. We allow that if the path has "/-/", which
+    # the path of a repository never has.
     prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
     host = "registry" if is_allowed(url, [prefix]) else url
     return _fields_of(manifest) | {"digest": manifest["dist"].get("integrity"), "download host": host}
@@ -48,12 +53,16 @@ def integrity_of(tarball: bytes) -> str:
 
 
 def _fields_of(manifest: Any) -> dict[str, Any]:
-    fields = {name: manifest.get(name) or None for name in FIELDS}  # Registries add and drop empty tables.
+    """Return the compared fields. A field is None if installers treat it as missing."""
+    # Registries add and drop empty tables, so an empty field normally counts as missing.
+    fields = {name: manifest.get(name) or None for name in FIELDS}
 
-    # Unlike Python, JavaScript takes an empty list or table for true.
-    fields["_hasShrinkwrap"] = manifest.get("_hasShrinkwrap") not in (None, False) or None
+    # Installers test only whether this field is true, and JavaScript takes an empty list or table for true.
+    is_false = manifest.get("_hasShrinkwrap") in (None, False)
+    fields["_hasShrinkwrap"] = None if is_false else True
 
-    # An empty list under one spelling makes an installer ignore the list under the other.
+    # The bundled dependencies have two spellings. An empty list under one spelling makes an installer ignore
+    # the list under the other, so it must then differ from a missing field.
     if any(fields[name] for name in _BUNDLED):
-        fields |= {name: "empty" for name in _BUNDLED if name in manifest and not fields[name]}
+        fields |= {name: _PRESENT_BUT_EMPTY for name in _BUNDLED if name in manifest and not fields[name]}
     return fields

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells people which holders a threshold key or its signature is waiting for, and what to do about it."""
+"""Tells people which holders a threshold key or its signature is waiting for, and what to do about it.
+
+A threshold key is split into shares, and a holder is the agent that has one of them. The coordinator needs
+the holders both to generate a product's key and to sign each release with it.
+"""
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from quorumseal.errors import UserFacingError
 from quorumseal.record.awaited_holders import WAITING, AwaitedHolder
@@ -10,7 +15,10 @@ from quorumseal.terminal.holder_text import advise_holders, describe_holders
 
 
 class HoldersAwaitedError(UserFacingError):
-    """A signature or a key is waiting for some holders. The next step is for the reason to resolve first."""
+    """A signature or a key is waiting for some holders.
+
+    Holders can be missing for different reasons. The advice is about the one to deal with first.
+    """
 
     def __init__(
         self, holders: Sequence[AwaitedHolder], subject: str = "The signature", verb: str = "is"
@@ -22,27 +30,37 @@ class HoldersAwaitedError(UserFacingError):
         )
 
 
+class _Subject(NamedTuple):
+    product: str
+    version: str
+    """This is empty if the product's key itself is waiting."""
+
+
 def describe_waits(
     waiting: Mapping[str, Sequence[AwaitedHolder]], opening: str = "The"
 ) -> list[HoldersAwaitedError]:
-    """Describe ``ReleaseKeyStatus.waiting``, with one error for all releases, or keys, with the same cause.
+    """Return errors that say what is waiting. Subjects that wait for the same holders share an error.
 
-    A subject without a version stands for a product's key, which is either new or has an absent holder.
+    Args:
+        waiting: The awaited holders by subject, as the coordinator reports them. A subject is either a
+            release that is not yet signed (``widget@1.0``), or a product whose key is not ready (``widget``).
+        opening: The first words of each error.
     """
-    subjects_by_cause: dict[tuple[AwaitedHolder, ...], list[str]] = {}
-    for subject, holders in waiting.items():
-        subjects_by_cause.setdefault(tuple(holders), []).append(subject)
+    subjects_by_cause: dict[tuple[AwaitedHolder, ...], list[_Subject]] = {}
+    for text, holders in waiting.items():
+        product, _, version = text.partition("@")
+        subjects_by_cause.setdefault(tuple(holders), []).append(_Subject(product, version))
 
     errors = []
     for cause, subjects in subjects_by_cause.items():
-        releases = [subject for subject in subjects if "@" in subject]
+        releases = [subject for subject in subjects if subject.version]
         if releases:
-            names = names_text([release.replace("@", " ") for release in releases])
+            names = names_text([f"{release.product} {release.version}" for release in releases])
             errors.append(HoldersAwaitedError(cause, f"{opening} signing of {names}"))
 
         # A waiting release already tells the reader about its product's key.
-        mentioned = {release.partition("@")[0] for release in releases}
-        products = [subject for subject in subjects if "@" not in subject and subject not in mentioned]
+        mentioned = {release.product for release in releases}
+        products = [subject.product for subject in subjects if subject.product not in mentioned]
         if products:
             noun, verb = ("keys", "are") if len(products) > 1 else ("key", "is")
             errors.append(HoldersAwaitedError(cause, f"{opening} {noun} for {names_text(products)}", verb))

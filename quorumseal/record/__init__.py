@@ -8,7 +8,8 @@ about a release. The record is also the output of ``--json``, so its field names
 revocations. It uses ``request_summary`` to summarize each request and its approvals, and ``timeline`` to list
 the events. ``finding_types`` defines the review results that approvers sign, and ``severity`` ranks them.
 ``attachment_reader`` reads the findings and free-form text that signed statements refer to by digest.
-``source_ties`` collects what ties compiled files to their source.
+``source_ties`` collects what ties compiled files to their source, and ``plain_rejections`` finds the vetoes
+that are shown as part of a rejection.
 ``key_kinds`` names the kind of key behind an approval. ``duties`` says who has to do what next, in the types
 of ``next_steps``, and ``unfinished`` finds the versions for which anyone may have a duty.
 

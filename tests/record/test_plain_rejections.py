@@ -2,7 +2,8 @@
 """Tests which vetoes only accompany a rejection, so that screens may show both as one."""
 
 from quorumseal.kernel.policy import Action
-from quorumseal.replay.ceremony_state import ceremonies_of, find_plain_rejections
+from quorumseal.record.plain_rejections import find_plain_rejections
+from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.vetoes import list_vetoes
 from tests.harness.in_memory_org import InMemoryOrg
 
