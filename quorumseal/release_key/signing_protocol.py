@@ -24,7 +24,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import Inline
 from quorumseal.system.settings import reading_settings
-from quorumseal.terminal.untrusted_text import visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_text
 
 TABLE: Final = "release_key"
 MAX_SECONDS: Final = 30.0
@@ -114,9 +114,7 @@ def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) ->
         error_text = " ".join(words).removeprefix("✗ ")
         if not error_text:
             raise _failure(f"failed with exit code {exit_code}")
-        # A straight apostrophe would end the quotation.
-        detail = visible(error_text.replace("'", "\N{RIGHT SINGLE QUOTATION MARK}"), limit=_MAX_ERROR_CHARS)
-        raise _failure(f"reported: '{detail}'")
+        raise _failure(f"reported: {quote_untrusted_text(error_text, limit=_MAX_ERROR_CHARS)}")
 
     try:
         return read_file(stdout.strip(), reply)

@@ -147,6 +147,12 @@ def quote_untrusted_name(text: str) -> str:
     return _ansi_c_quote(text).replace(" ", "\\x20")
 
 
+def quote_untrusted_text(text: str, *, limit: int = MAX_UNTRUSTED_CHARS) -> str:
+    """Quote someone else's sentences for display. A straight apostrophe in them would end the quotation."""
+    shown = visible(text.replace("'", "\N{RIGHT SINGLE QUOTATION MARK}"), limit=limit)
+    return f"'{shown}'"
+
+
 def _escape_byte(byte: int) -> str:
     # A shell without ANSI-C quoting, such as dash, would end the quotation even at an escaped apostrophe.
     is_plain = 0x20 <= byte <= 0x7E and byte not in b"\\'"

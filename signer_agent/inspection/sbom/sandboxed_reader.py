@@ -34,7 +34,8 @@ def read_sbom(file: LocalFile, *, until: float) -> Sbom:
     if hashlib.sha256(data).hexdigest() != file.sha256:
         raise UnreadableEvidenceError("the file changed while it was being read")
 
-    codecs.lookup("utf-8-sig")  # The sandbox cannot import this codec.
+    for encoding in ("utf-8-sig", "unicode_escape"):  # The sandbox cannot import these codecs.
+        codecs.lookup(encoding)
     parse = partial(_write_answer, data)
     answer = run_sandboxed(parse, memory_bytes=_MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
     sbom = _read_answer(answer)

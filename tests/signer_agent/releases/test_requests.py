@@ -540,6 +540,13 @@ def test_a_requester_learns_before_signing_that_the_evidence_prevents_approval(
     assert ("or with --waive provenance" in text) == is_impossible
 
 
+@pytest.mark.slow
+def test_the_error_for_an_sbom_quotes_its_foreign_key(people: CliOrg) -> None:
+    people.build(b"""{"bomFormat": "CycloneDX", "it's": 1}""", "w.cdx.json")
+    text = people.refused("alice", f"request widget@1.0 {ARTIFACT} --sbom w.cdx.json").text
+    assert r"has no top-level key 'it\x27s'" in text
+
+
 @pytest.mark.parametrize(
     ("failed", "remedy"),
     [("sbom", "--sbom FILE."), ("sbom tests", "--evidence FILE for each passing report and --sbom FILE.")],
