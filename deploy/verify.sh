@@ -21,8 +21,8 @@ stop() { # EXIT_CODE MESSAGE
     exit "$1"
 }
 
-download() { # NAME FILE
-    curl --fail --silent --show-error --globoff --location --max-time 30 --url "${PUBLISHED%/}/${1//+/%2B}" |
+download() { # NAME FILE: The retries keep a server's brief failure from looking like a missing file.
+    curl --fail --silent --show-error --globoff --location --max-time 30 --retry 2 --url "${PUBLISHED%/}/${1//+/%2B}" |
         head -c $((64 << 20)) >"$2"
 }
 

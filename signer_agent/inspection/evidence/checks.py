@@ -3,9 +3,9 @@
 
 A signer's agent computes the outcome of each check, so a signer cannot merely declare that the checks passed.
 A check passes only if every artifact is covered by a passing report that is not empty. A vulnerability scan
-must also be recent. If there are several reports, the worst outcome applies, but a test report in which
-nothing happened is ignored. A file that is withheld or unreadable prevents both checks from passing, because
-it could be the report that fails.
+must also be recent. If there are several reports, the worst outcome applies, but tests need to have run
+in only one of them. A file that is withheld or unreadable prevents both checks from passing, because it could
+be the report that fails.
 
 This module also turns the parsed evidence into findings. Anyone can write a report, so a passing report is
 shown as the requester's claim and never as verified.
@@ -61,7 +61,7 @@ def evaluate_check(
     reports = evidence.of_kind(check)
     if check is EvidenceKind.TESTS and count_tests(evidence):
         # Maven and Gradle write a report for each class, even if none of its tests ran.
-        reports = [report for report in reports if report.count or report.has_failures]
+        reports = [replace(report, passed=not report.has_failures) for report in reports]
 
     has_attached_sbom = any(report.count for report in evidence.of_kind(EvidenceKind.OTHER))
     has_sbom = has_attached_sbom or evidence.has_released_sbom

@@ -83,6 +83,7 @@ def test_surefires_reports_pass_if_tests_ran_and_none_failed(
     result = evaluate(sample(), tmp_path, files)
     assert [finding.code for finding in result.findings] == ["tests" if is_passed else "tests-failed"]
     assert ("tests" in result.checks) == is_passed
+    assert ("2 skipped" in details_of(result)) == (classes in ("Core Windows Parser", "Windows Parser"))
 
 
 @pytest.mark.parametrize("failure", [b'<testsuite errors="1"/>', b"<testsuite><error/></testsuite>"])
