@@ -97,7 +97,7 @@ class _Tests:
             topic=EvidenceKind.TESTS,
             text=text,
             passed=ran > 0 and not has_failures,
-            has_failures=has_failures,
+            is_empty=ran == 0 and not has_failures,
             count=ran,
             made_at=read_time(self.timestamp),
             details=tuple(f"failed: {name}" for name in self.failed),

@@ -31,8 +31,8 @@ class EvidenceReport(Frozen):
     """A one-line summary of a test report or a scan."""
     passed: bool | None = None
     """Whether the report passes when considered alone, or None if it is inconclusive."""
-    has_failures: bool = False
-    """Whether a test report lists a failure. A report without one does not pass either if no test ran."""
+    is_empty: bool = False
+    """Whether this is a test report in which no test ran or failed. Alone, such a report does not pass."""
     count: int = 0
     """The number of tests, packages, or findings. A scan that lists none may not have examined anything."""
     about: frozenset[str] = frozenset()
