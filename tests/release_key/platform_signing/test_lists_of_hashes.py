@@ -60,6 +60,10 @@ REFUSED = {
         {"Release": release_of(HONEST) + release_of(FORGED, algorithm="md5"), "Packages": HONEST} | DEB,
         OTHER_INDEX,
     ),
+    "another Packages, in uppercase": (
+        {"Release": release_of(FORGED).upper(), "Packages": HONEST} | DEB,
+        OTHER_INDEX,
+    ),
     "a Packages with another name": ({"Release": release_of(FORGED), "notes": FORGED} | DEB, OTHER_INDEX),
     "an unknown compression": ({"Release": release_of(b"lz4"), "Packages.lz4": b"lz4"}, OTHER_INDEX),
     "another package": ({"Release": release_of(FORGED), "Packages": FORGED} | DEB, OTHER_PACKAGE),

@@ -223,6 +223,16 @@ def test_json_reports_a_block_that_a_locked_out_agent_cannot_see_only_as_a_claim
     assert answer["blocked_keys"] == []
 
 
+def test_a_lockout_that_the_block_cannot_have_caused_is_an_error(people: CliOrg) -> None:
+    """Dan's spare key keeps his agent key usable, so the refusal is no sign that the block was logged."""
+    people.link.take = lambda _: refuse_reads(people, "key.blocked")
+
+    refused = people.run("dan", "key block dan --yes", exit_code=3)
+
+    assert refused.code == "key.blocked"
+    assert not people.org.state.blocked
+
+
 def test_json_reports_an_adoption_that_a_removed_agent_cannot_see_only_as_a_claim(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -10,7 +10,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.rules.state_machine import CoordinatorStateMachine
-from tests.harness.agents import branch_of
+from tests.harness.agents import FakeTransport, branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, names
 from tests.harness.in_memory_org import POLICY
@@ -78,6 +78,18 @@ def test_fetch_keeps_a_colleagues_file_that_has_what_the_coordinator_hides(peopl
         renewed = ahead if news == "policy" else people.org
         renewed.change(expires=renewed.now + 100 * DAY)
         renewed.cosign_checkpoint()
+    people.build(ahead.status_file(), "status.json")
+
+    assert people.refused("rita", "fetch --status", exit_code=7).code == "status.stale"
+    assert (people.directory / "status.json").read_bytes() == ahead.status_file()
+
+
+def test_fetch_keeps_a_colleagues_file_from_a_new_log_that_the_coordinator_hides(people: CliOrg) -> None:
+    people.org.release()
+    ahead = branch_of(people.org)
+    FakeTransport(ahead).start_new_log()
+    ahead.cosign_checkpoint()
+    ahead.release(action="revoke")
     people.build(ahead.status_file(), "status.json")
 
     assert people.refused("rita", "fetch --status", exit_code=7).code == "status.stale"
