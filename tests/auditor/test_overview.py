@@ -181,6 +181,14 @@ def test_a_reapproval_makes_up_for_a_stolen_key_only_after_it_is_witnessed() -> 
     assert answer.json["not_confirmed"] == {}
 
 
+def test_an_unwitnessed_reapproval_in_the_same_period_does_not_hide_a_stolen_key() -> None:
+    org = stolen_january("revoked")
+    org.approve(org.submit_request())
+    assert check(org, "--json").json["not_confirmed"] == {
+        "widget@1.0": "signed with a key that is now revoked"
+    }
+
+
 def test_an_emergency_does_not_hide_that_it_depends_on_a_blocked_key() -> None:
     org = auditable_org()
     org.release(action="break-glass", by="bob dan")
