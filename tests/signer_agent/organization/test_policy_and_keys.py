@@ -113,11 +113,11 @@ def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_
     team.release("1.1", approvers="bob-new")
 
 
-def test_json_reports_no_block_that_a_locked_out_agent_cannot_see(team: ProcessOrg) -> None:
+def test_json_reports_an_owners_block_that_their_agent_has_seen_in_the_log(team: ProcessOrg) -> None:
     team.create_organization()
 
     answer = team.run("carol", "key block carol --yes --json").json
 
-    assert answer["locked_out"] is True
-    assert answer["blocked"] is False
-    assert answer["blocked_keys"] == []
+    assert answer["locked_out"] is False
+    assert answer["blocked"] is True
+    assert answer["blocked_keys"]
