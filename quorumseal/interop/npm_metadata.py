@@ -5,8 +5,9 @@ The uploader writes the metadata separately from the tarball, and installers act
 bytes with an extra dependency or install script in the metadata would therefore run unapproved code. This
 attack is known as manifest confusion.
 
-A registry's values are never merged or normalized, because installers disagree about what they mean. For a
-package that is both a dependency and an optional one, npm uses the second entry, and pnpm uses the first.
+The caller requires ``served_metadata`` to equal ``expected_metadata``. Each field is compared by itself,
+because installers disagree about how fields combine. For a package that is both a dependency and an optional
+one, npm uses the second entry, and pnpm uses the first.
 """
 
 import hashlib
@@ -33,7 +34,7 @@ def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
     url = manifest["dist"]["tarball"]
     # The tarball must be under the registry's URL, because npm ignores the digest of a URL that looks like a
     # Git repository. GitLab keeps tarballs elsewhere on its host. We allow that if the path has "/-/", which
-    # the path of a repository never has.
+    # GitLab's URLs for cloning never have.
     prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
     host = "registry" if is_allowed(url, [prefix]) else url
     return _fields_of(manifest) | {"digest": manifest["dist"].get("integrity"), "download host": host}
@@ -42,7 +43,7 @@ def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
 def expected_metadata(manifest: Any, tarball: bytes) -> dict[str, Any]:
     """Return what ``served_metadata`` must be if a tarball was uploaded with this manifest.
 
-    The digest must be the only one, because npm accepts a tarball that matches any one of several.
+    The registry must list no second digest, because npm accepts a tarball that matches any one of several.
     """
     return _fields_of(manifest) | {"digest": integrity_of(tarball), "download host": "registry"}
 

@@ -44,7 +44,7 @@ def describe_waits(
     Args:
         waiting: The awaited holders by subject, as the coordinator reports them. A subject is either a
             release that is not yet signed (``widget@1.0``), or a product whose key is not ready (``widget``).
-        opening: The first words of each error.
+        opening: The first words of each error, such as "The coordinator reports that the".
     """
     subjects_by_cause: dict[tuple[AwaitedHolder, ...], list[_Subject]] = {}
     for text, holders in waiting.items():
@@ -58,7 +58,7 @@ def describe_waits(
             names = names_text([f"{release.product} {release.version}" for release in releases])
             errors.append(HoldersAwaitedError(cause, f"{opening} signing of {names}"))
 
-        # A waiting release already tells the reader about its product's key.
+        # The other subjects are keys. One is left out if a release of its product was just mentioned.
         mentioned = {release.product for release in releases}
         products = [subject.product for subject in subjects if subject.product not in mentioned]
         if products:

@@ -7,9 +7,12 @@ pairs of a name and a text, such as ``"Env PATH"`` and ``"/bin"``. A review pair
 settings by these names and shows them to approvers, so each name says where in the image its value is.
 
 No field is ignored because it is unknown. Each one is interpreted, or is known to only record the build, or
-becomes a setting. That is not enough for another spelling of a known field, such as ``cmd`` for ``Cmd``.
-Approvers might accept it once, and a later change to the known field could then activate it. Such spellings
-are refused.
+becomes a setting. ``read_configuration`` interprets the known fields, and the ``unknown_`` functions return
+the remaining fields of each kind of document as settings.
+
+Another spelling of a known field, such as ``cmd`` for ``Cmd``, is refused instead. Approvers might accept a
+hostile ``cmd`` while ``Cmd`` overrides it. A later release could then remove ``Cmd``, and ``cmd`` would take
+effect although it has not changed.
 """
 
 import json
@@ -80,8 +83,8 @@ class Configuration(Frozen):
 def read_configuration(data: bytes) -> Configuration:
     """Parse a configuration, and refuse settings that runtimes could interpret differently.
 
-    The result lacks the unknown fields at the top level, which are settings only if this is an image's
-    configuration.
+    A registry can also store other things than images, such as Helm charts, whose configurations have their
+    own fields. For an image, the caller must therefore add ``unknown_config_fields``.
     """
     fields = read_object(read_json(data), *_SELECTOR_FIELDS, "config", "container_config", "rootfs")
     runtime = read_object(fields.get("config") or {}, *_SETTING_TYPES, "Labels")
@@ -172,46 +175,46 @@ def read_platform_name(value: object) -> str:
     return name
 
 
-def describe_other_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
+def unknown_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
     """Return a setting for each field that is not ``known``, because some runtime could act on it."""
     check_field_names(fields)
     others = [name for name in fields if name not in known]
     return {f"{source} field {name}": json.dumps(fields[name]) for name in others}
 
 
-def describe_other_manifest_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
-    """Like ``describe_other_fields``, but know the fields that both a manifest and an index have."""
+def unknown_top_level_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
+    """Return the unknown fields at the top level of a manifest or an index, which share three known ones."""
     if fields.get("schemaVersion") == _SCHEMA_VERSION:
         known += ("schemaVersion",)
-    return describe_other_fields(source, fields, "mediaType", "annotations", *known)
+    return unknown_fields(source, fields, "mediaType", "annotations", *known)
 
 
-def describe_other_image_fields(manifest: Mapping[str, Any], *known: str) -> dict[str, str]:
-    """Return the settings for a manifest and for its descriptors, which must have been validated."""
+def unknown_manifest_fields(manifest: Mapping[str, Any], *known: str) -> dict[str, str]:
+    """Return the unknown fields of a validated manifest, including those of its config and its layers."""
     descriptors = {"Config descriptor": manifest["config"]}
     for number, layer in enumerate(manifest["layers"], 1):
         descriptors[f"Layer {number}"] = layer
 
-    settings = describe_other_manifest_fields("Manifest", manifest, "config", "layers", *known)
+    settings = unknown_top_level_fields("Manifest", manifest, "config", "layers", *known)
     for source, descriptor in descriptors.items():
-        settings |= describe_other_fields(source, descriptor, *CONTENT_FIELDS, "annotations")
+        settings |= unknown_fields(source, descriptor, *CONTENT_FIELDS, "annotations")
     return settings
 
 
-def describe_other_config_fields(data: bytes) -> dict[str, str]:
-    """Return the settings for an image's configuration, which ``read_configuration`` must have accepted."""
+def unknown_config_fields(data: bytes) -> dict[str, str]:
+    """Return the unknown fields of an image's configuration, which ``read_configuration`` has accepted."""
     fields = read_json(data)
     known = [*_SELECTOR_FIELDS, *_BUILD_RECORDS, "config", "rootfs"]
     if isinstance(fields.get("config"), dict):  # Otherwise, Buildah takes all settings from container_config.
         known.append("container_config")
-    settings = describe_other_fields("Config", fields, *known)
+    settings = unknown_fields("Config", fields, *known)
 
     rootfs = fields.get("rootfs", {})
     known = ["diff_ids", "type"] if rootfs.get("type") == "layers" else ["diff_ids"]
-    return settings | describe_other_fields("Rootfs", rootfs, *known)
+    return settings | unknown_fields("Rootfs", rootfs, *known)
 
 
-def describe_entry(entry: Mapping[str, Any], name: str) -> dict[str, str]:
+def settings_of_entry(entry: Mapping[str, Any], name: str) -> dict[str, str]:
     """Return an entry of an index as a setting, unless the entry says only what its platform's name does.
 
     Runtimes choose an entry by more than its platform. Podman, for example, prefers one that has a certain

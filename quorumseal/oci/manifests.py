@@ -174,7 +174,7 @@ def check_field_names(fields: object) -> None:
 
     spellings = dict[str, str]()
     for name in fields:
-        # Parsers disagree about the case of other letters. Podman's reads a capital I with a dot as "i".
+        # Parsers disagree about the case of other letters. Podman reads U+0130, a dotted I, as "i".
         if not name.isascii():
             refuse_image(f"it has a field {quoted(name)}, whose name is not ASCII")
         # Go uses the last spelling, so the order of the fields would matter.

@@ -33,7 +33,7 @@ from quorumseal.statements.policy_settings import products_of
 from quorumseal.suggestions import did_you_mean
 
 MAX_NAMED_RELEASES: Final = 19
-"""How many of each product's retired releases a review names."""
+"""How many of each product's retired releases a review names. A count of the rest is the 20th item."""
 
 
 def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> set[str]:
@@ -41,7 +41,7 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
 
     Args:
         context: The history from the proposer's own copy of the log.
-        before: The cutoff time.
+        before: The time before which releases are retired.
         keep: The products, and the releases as ``PRODUCT@VERSION``, that are not retired.
 
     Raises:
@@ -56,7 +56,8 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
         kept.update(stored.entry.digest for stored in commits)
     selected = {digest for digest, stored in context.commits.items() if stored.entry.at < before} - kept
 
-    # Renewing the policy would settle the remaining outcomes.
+    # A selected release that is not settled cannot be retired yet. Instead of keeping it silently, ask for a
+    # renewal of the policy, which settles it. An unsettled hold is simply kept.
     unsettled = context.outcomes[_count_settled(context) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
         raise PolicyError("policy.renew_first", "renew_first")
@@ -111,15 +112,20 @@ def is_retirement(proposal: Proposal, context: PolicyContext) -> bool:
 
 
 def _retired_by(proposal: Proposal, context: PolicyContext) -> set[str]:
+    """Return what a proposal leaves out, but only if it may be retired. This never includes a revocation."""
     return _retirable(context) - {outcome.commit for outcome in proposal.inherited}
 
 
 def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:
-    """Reject a new log unless it only retires releases and ended holds, and possibly renews the policy."""
+    """Reject a new log unless it only retires releases and ended holds, and possibly renews the policy.
+
+    This applies only to a proposal for which ``is_retirement`` is true.
+    """
     policy = proposal.policy
     allowed = draft_new_log(context, _retired_by(proposal, context), origin=policy.log.origin, at=at)
 
-    # A new log key means recovery from data loss, which must keep everything that this replica knows.
+    # Our draft keeps everything that may not be retired, so the lists differ if the proposal drops a
+    # revocation. Only a recovery changes the log key, and a recovery must not also retire releases.
     if proposal.inherited != allowed.inherited or policy.log.key != allowed.policy.log.key:
         raise unsafe("new_log_differs")
     if proposal.policy_payload != write_payload(replace(allowed.policy, expires=policy.expires)):
@@ -130,7 +136,7 @@ def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[
     """Report, for each product, how many releases a checked proposal retires, and name the newest of them.
 
     Naming the newest keeps a proposer from hiding a current release among thousands of old releases. Every
-    older release that is kept is named too, so the report identifies the retired releases exactly.
+    older release that is kept is named too, so every older release that the report does not name is retired.
     """
     history = context.history
     retired = _retired_by(proposal, context)
