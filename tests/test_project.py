@@ -183,6 +183,15 @@ def test_every_test_path_that_a_document_cites_exists() -> None:
     assert {(page, path) for page, path in cited if ROOT / path not in existing} == set()
 
 
+@pytest.mark.parametrize("name", sorted(path.name for path in ROOT.glob("quorumseal/rules/[!_]*.py")))
+def test_a_module_of_rules_has_a_matching_test_file_or_its_docstring_names_existing_ones(name: str) -> None:
+    docstring = ast.get_docstring(ast.parse((ROOT / "quorumseal/rules" / name).read_bytes())) or ""
+    named = TEST_PATH.findall(docstring)
+
+    assert [path for path in named if not (ROOT / path).is_file()] == []
+    assert named or (ROOT / f"tests/rules/test_{name}").is_file()
+
+
 def test_each_limitation_gives_advice() -> None:
     sections = (ROOT / "docs/explanation/limitations.md").read_text().split("\n## ")[1:]
     assert sections

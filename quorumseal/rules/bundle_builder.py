@@ -2,6 +2,9 @@
 """Builds the documents that the coordinator publishes: release bundles and the status.
 
 Cosignatures are stored in the log as note entries, so these documents can be derived from the log alone.
+
+``tests/replay/test_cosignatures.py`` tests what is published and when, and
+``tests/statements/test_size_limits.py`` tests what fits in a status file.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Verifies the bundle of a whole release, for callers that vouch for a release without its files."""
+"""Verifies the bundle of a whole release, for callers that vouch for a release without its files.
+
+``tests/rules/test_release_validity.py`` tests the check for revoked files, and
+``tests/release_key/test_signing_host.py`` tests that a break-glass release is refused.
+"""
 
 from datetime import datetime
 

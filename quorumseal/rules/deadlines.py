@@ -22,6 +22,11 @@ No timer is stored. The coordinator's writer (``coordinator.writer.writer``) che
 earliest ``scheduled_end`` of the open requests, and then calls ``CoordinatorStateMachine.process_timers``.
 Because that time is derived from the log, a restart or a failover cannot lose it. The audit runs the same
 functions to detect a coordinator that ignored a deadline.
+
+``tests/rules/test_break_glass.py`` tests how a blocked key affects the time of the quorum,
+``tests/rules/test_admission.py`` and ``tests/rules/test_target_checks.py`` test the time limits of a new
+request, and ``tests/replay/test_unreadable.py`` tests that a request with unreadable notes is never
+committed.
 """
 
 from datetime import datetime, timedelta

@@ -8,6 +8,8 @@ The approvals start over.
 A resumed request carries a token that was valid only at the time of the first request. These rules prevent a
 coordinator from using that token for other files, for a later expiry, or for a release that was canceled,
 vetoed, or already committed.
+
+``tests/rules/test_escalation.py`` tests that a request cannot be resumed after its emergency was vetoed.
 """
 
 from collections.abc import Iterator, Sequence

@@ -9,6 +9,10 @@ with a signing key by an eligible person who is not a requester. Verifiers do no
 
 The holders of a threshold key never count a passkey, because the coordinator chooses what it signs. A release
 that depended on one would be approved but never signed, so no passkey may approve such a product's releases.
+
+``tests/rules/test_pending_passkeys.py`` tests the independent review, ``tests/rules/test_termination.py``
+tests the effect of blocked keys, and ``tests/rules/test_escalation.py`` tests who is invited to approve an
+emergency.
 """
 
 from collections.abc import Mapping, Set

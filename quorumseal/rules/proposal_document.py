@@ -3,6 +3,8 @@
 
 Every command loads the transports, which only carry proposals. They import this module, so that a command
 such as ``approve`` does not load the code that checks and signs policies. Other code imports ``proposals``.
+
+``tests/rules/test_proposals.py`` tests this format.
 """
 
 from functools import cached_property

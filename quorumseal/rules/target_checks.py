@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Relates a release to the targets of a policy: which files they need, and which ones the approvers saw."""
+"""Relates a release to the targets of a policy: which files they need, and which ones the approvers saw.
+
+``tests/rules/test_delivery.py`` tests that a new or changed target needs a new approval.
+"""
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request

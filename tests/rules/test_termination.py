@@ -151,3 +151,16 @@ def test_a_rejection_stays_final_after_its_key_is_blocked() -> None:
     state = replace(org.state, blocked=frozenset({key("bob").id}))
 
     assert invited_approvers(org.ceremony_state_of(asked), state)["engineering"] == ("alice",)
+
+
+def test_a_signer_whose_keys_are_all_blocked_cannot_veto() -> None:
+    org = InMemoryOrg()
+    ceremony = org.ceremony_state_of(org.submit_request()).ceremony
+    assert {"carol", "dan"} <= set(who_could_veto(ceremony, org.state.blocked))
+
+    org.block("carol", "carol")
+    org.block("dan", "dan", keys=frozenset({key("dan").id}))
+
+    vetoers = who_could_veto(ceremony, org.state.blocked)
+    assert "carol" not in vetoers
+    assert "dan" in vetoers  # He still has a spare key.

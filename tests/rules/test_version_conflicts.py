@@ -5,9 +5,10 @@ import pytest
 
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason
-from tests.harness.documents import DAY, MINUTE, subject
+from tests.harness.documents import DAY, MINUTE, revoked_keys, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.kernel.results import OK
+from tests.rules.staff_changes import remove_member
 from tests.rules.submission_helpers import asks
 
 SAME = (subject(),)
@@ -121,3 +122,16 @@ def test_an_unwitnessed_release_can_be_requested_again_after_its_timeout() -> No
     assert asks(org, "bob") == "request.already_approved"
     org.wait(7 * DAY)
     assert asks(org, "bob") == OK
+
+
+def test_a_release_can_be_requested_again_until_its_void_bundle_is_replaced() -> None:
+    org = InMemoryOrg()
+    org.release(by="alice dan")
+    remove_member(org, "dan", revoked_keys=revoked_keys("dan"))
+
+    org.release(by="alice carol", witness="")
+    assert asks(org, "bob") == OK
+
+    org.cosign_checkpoint("alice")
+    org.wait(MINUTE)  # Otherwise, the next request would be identical to the last one.
+    assert asks(org, "bob") == "request.already_approved"
