@@ -59,7 +59,7 @@ def _fields_of(manifest: Any) -> dict[str, Any]:
     fields = {name: manifest.get(name) or None for name in FIELDS}
 
     # Installers test only whether this field is true, and JavaScript takes an empty list or table for true.
-    is_false = manifest.get("_hasShrinkwrap") in (None, False)
+    is_false = manifest.get("_hasShrinkwrap") in (None, False, 0, "")
     fields["_hasShrinkwrap"] = None if is_false else True
 
     # The bundled dependencies have two spellings. An empty list under one spelling makes an installer ignore

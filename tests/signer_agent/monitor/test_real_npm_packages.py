@@ -120,8 +120,8 @@ def test_an_empty_list_under_the_other_spelling_of_the_bundled_dependencies_diff
     assert difference.endswith("in: bundleDependencies")
 
 
-@pytest.mark.parametrize("flag", [True, False])
-def test_metadata_that_makes_npm_ignore_the_approved_lock_file_differs(flag: bool) -> None:
+@pytest.mark.parametrize("flag", [True, False, 0, ""])
+def test_metadata_that_makes_npm_ignore_the_approved_lock_file_differs(flag: object) -> None:
     manifest = {"name": "widget", "version": "1.0.0"}
     tarball = tgz(
         entry("package/package.json", json.dumps(manifest)), entry("package/npm-shrinkwrap.json", "{}")
