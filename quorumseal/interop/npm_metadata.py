@@ -41,7 +41,7 @@ def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
 
 
 def expected_metadata(manifest: Any, tarball: bytes) -> dict[str, Any]:
-    """Return what ``served_metadata`` must be if a tarball was uploaded with this manifest.
+    """Return what ``served_metadata`` must be for an approved tarball, given that tarball's manifest.
 
     The registry must list no second digest, because npm accepts a tarball that matches any one of several.
     """

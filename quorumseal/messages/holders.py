@@ -17,7 +17,7 @@ from quorumseal.terminal.holder_text import advise_holders, describe_holders
 class HoldersAwaitedError(UserFacingError):
     """A signature or a key is waiting for some holders.
 
-    Holders can be missing for different reasons. The advice is about the one to deal with first.
+    Holders can be missing for different reasons. The advice addresses only the first reason.
     """
 
     def __init__(
@@ -58,7 +58,7 @@ def describe_waits(
             names = names_text([f"{release.product} {release.version}" for release in releases])
             errors.append(HoldersAwaitedError(cause, f"{opening} signing of {names}"))
 
-        # The other subjects are keys. One is left out if a release of its product was just mentioned.
+        # The other subjects are keys. A product is left out if the error above names its release.
         mentioned = {release.product for release in releases}
         products = [subject.product for subject in subjects if subject.product not in mentioned]
         if products:

@@ -160,7 +160,7 @@ def read_selector(value: object) -> dict[str, Any]:
 
 
 def selector_for(name: str) -> dict[str, str]:
-    """Return the selector that says no more and no less than a platform's name."""
+    """Return the usual selector for a name, such as the fields os and architecture for linux/amd64."""
     parts = name.split("/") if name else []
     return dict(zip(("os", "architecture", "variant"), parts, strict=False))
 
@@ -183,8 +183,8 @@ def unknown_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[
 
 
 def unknown_top_level_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
-    """Return the unknown fields at the top level of a manifest or an index, which share three known ones."""
-    if fields.get("schemaVersion") == _SCHEMA_VERSION:
+    """Return the unknown fields at the top level of a manifest or an index."""
+    if fields.get("schemaVersion") == _SCHEMA_VERSION:  # Any other version counts as unknown.
         known += ("schemaVersion",)
     return unknown_fields(source, fields, "mediaType", "annotations", *known)
 
@@ -215,7 +215,7 @@ def unknown_config_fields(data: bytes) -> dict[str, str]:
 
 
 def settings_of_entry(entry: Mapping[str, Any], name: str) -> dict[str, str]:
-    """Return an entry of an index as a setting, unless the entry says only what its platform's name does.
+    """Return an index's entry as a setting. An entry that only names its platform needs no setting.
 
     Runtimes choose an entry by more than its platform. Podman, for example, prefers one that has a certain
     annotation. The setting therefore has everything that is not known to be harmless, exactly as written.

@@ -33,7 +33,7 @@ _DOCUMENT_TYPE: Final = re.compile(r"(?i)application/vnd\.(?:oci|docker|cncf\.or
 """Matches the media types of all formats of manifests and indexes, which refer to more content."""
 _DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
 CONTENT_FIELDS: Final = ("mediaType", "digest", "size", "data")
-"""The fields of a descriptor that only identify the content, which is compared by itself."""
+"""The fields of a descriptor that only locate content. A review compares that content instead."""
 DESCRIPTOR_FIELDS: Final = (*CONTENT_FIELDS, "urls", "annotations", "platform")
 _MANIFEST_FIELDS: Final = (
     *("schemaVersion", "mediaType", "artifactType", "config", "layers"),
@@ -168,7 +168,7 @@ def _is_embedded_copy(text: Any, digest: str) -> bool:
 
 
 def check_field_names(fields: object) -> None:
-    """Refuse names that some parser could take for other names. Labels and annotations are not fields."""
+    """Refuse field names that some parser could take for other names."""
     if not isinstance(fields, dict):
         return
 

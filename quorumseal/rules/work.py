@@ -25,11 +25,10 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import (
     CeremonyState,
     EndReason,
-    Interruption,
     ceremonies_of,
     requester_keys,
 )
-from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_state import Interruption, LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.termination import find_covering_stop, with_signed_end
 from quorumseal.statements.policy_settings import PolicySettings, settings_of
