@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel import signers
 from quorumseal.kernel.statements import Statement
@@ -76,6 +77,18 @@ def test_a_valid_request_is_admitted_and_each_invalid_one_gets_its_error_code(
     by: str, changes: dict[str, Any], expected: str
 ) -> None:
     assert asks(InMemoryOrg(), by, **changes) == expected
+
+
+def test_the_error_for_a_revocation_that_cannot_reach_its_quorum_names_the_release() -> None:
+    org = InMemoryOrg()
+    org.release()
+    for name in "carol", "dan":
+        org.block(name, "alice bob")
+
+    with pytest.raises(QuorumsealError) as raised:
+        org.submit_request(action="revoke")
+    assert raised.value.code == "request.unreachable"
+    assert raised.value.facts["release"] == "widget@1.0"
 
 
 @pytest.mark.parametrize(
