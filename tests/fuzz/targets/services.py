@@ -49,7 +49,11 @@ def _post(answer: bytes) -> None:
 
 def _sign(line: bytes) -> None:
     """Sign with a KMS key, where this line is the output of the subprocess that talks to the service."""
-    with TemporaryDirectory() as directory, patch.object(KmsKey, "_request_signature", lambda *_: line):
+    with (
+        TemporaryDirectory() as directory,
+        patch.dict("os.environ", VAULT_ADDR="https://vault.acme.example"),
+        patch.object(KmsKey, "_request_signature", lambda *_: line),
+    ):
         Path(directory, "key").write_bytes(secret("log").public.to_pem())
         check_honest(KmsKey(f"hv:log/1#{directory}/key").sign(_PROBE) == _SIGNATURE, line)
 

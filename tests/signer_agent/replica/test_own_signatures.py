@@ -144,7 +144,7 @@ def test_a_signature_that_the_coordinator_adds_to_a_policy_is_reported_only_if_i
         added = replace(added, sig=signed.policy.signatures[0].sig)
     signatures = sorted([*signed.policy.signatures, added], key=lambda signature: signature.keyid)
     padded = replace(signed, policy=replace(signed.policy, signatures=tuple(signatures)))
-    monkeypatch.setattr("quorumseal.rules.state_machine.build_signed_policy", lambda *_: padded)
+    monkeypatch.setattr("quorumseal.rules.proposals.build_signed_policy", lambda *_: padded)
 
     org.adopt(proposal)
     approve_elsewhere(people)  # The warning about this shows that the agent has read past the policy.
