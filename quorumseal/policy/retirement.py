@@ -6,13 +6,13 @@ To *retire* a release is to leave its outcome out of that list. This makes the s
 verifiers then refuse the release. Holds that have ended can be retired too. Because the list changes, so do
 its heads, and the cutoff of each revoked key (the head ``good_until``) must be restated.
 
-Only *settled* outcomes can be retired, which are those from before the active policy was logged. No
-administrator has signed for the later ones yet. Witnesses therefore require a new log to inherit those, as
-well as every revocation (specification rule W5).
+Only *settled* outcomes can be retired, which are those from before the active policy was logged. Witnesses
+require a new log to inherit all later outcomes, as well as every revocation (specification rule W5). A
+release that is approved while the proposal is being signed therefore cannot be dropped unnoticed.
 
-A malicious proposer could use this to drop a revocation, to reorder or invent outcomes, or to move a cutoff
-so that a thief's release becomes valid. Every signer therefore takes only the set of retired outcomes from a
-proposal, drafts the proposal again from their own replica, and requires the same bytes.
+A malicious proposer could use a retirement to drop a revocation, to reorder or invent outcomes, or to move a
+cutoff so that a thief's release becomes valid. Each administrator's agent therefore takes only the set of
+retired outcomes from a proposal, drafts the proposal again from its own replica, and requires the same bytes.
 """
 
 from collections.abc import Iterator, Set
