@@ -8,5 +8,6 @@ and configuration, and ``referrers`` reads and writes the files that a registry 
 The coordinator never contacts a registry.
 
 ``image_parser`` accepts only images that all container runtimes interpret in the same way. It relies on
-``manifests`` to read the documents, and on ``image_settings`` for the values that a review compares.
+``manifests`` to read the documents, on ``image_settings`` for the values that a review compares, and on
+``attestations`` to check the parts that a review skips.
 """

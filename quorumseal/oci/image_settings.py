@@ -1,18 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """Turns the fields of an image's documents into settings, which a review compares with the previous release.
 
-A *setting* is anything that a container runtime could act on, such as the entry point. A changed setting
-causes a warning. A *label* only describes the image, so a changed label is only listed. Both are stored as
-pairs of a name and a text, such as ``"Env PATH"`` and ``"/bin"``. A review pairs the old and the new image's
-settings by these names and shows them to approvers, so each name says where in the image its value is.
+Each field of an image is treated in one of three ways::
 
-No field is ignored because it is unknown. Each one is interpreted, or is known to only record the build, or
-becomes a setting. ``read_configuration`` interprets the known fields, and the ``unknown_`` functions return
-the remaining fields of each kind of document as settings.
+    treatment   which fields                                     if the field changes
+    setting     A runtime acts on it, or we do not know it.      The review warns.
+    label       It only describes the image.                     The review lists the change.
+    ignored     It only records the build, such as ``created``.  Nothing is shown.
 
-Another spelling of a known field, such as ``cmd`` for ``Cmd``, is refused instead. Approvers might accept a
-hostile ``cmd`` while ``Cmd`` overrides it. A later release could then remove ``Cmd``, and ``cmd`` would take
-effect although it has not changed.
+Settings and labels are pairs of a name and a text. A review matches the old and the new image's pairs by
+name, and shows that name to approvers, so it says where in the image the value is::
+
+    "Cmd"                 "serve --port 80"     a known setting
+    "Env PATH"            "/bin"                one environment variable
+    "Manifest field foo"  "1"                   an unknown field, as JSON
+    "label maintainer"    "alice"               a label
+
+``read_configuration`` reads the known settings and the labels. The ``unknown_`` functions return all other
+fields of each kind of document as settings, so that nothing is overlooked because it is unknown.
+
+Another spelling of a known field, such as ``cmd`` for ``Cmd``, is refused, and does not become a setting.
+Approvers might accept a hostile ``cmd`` while ``Cmd`` overrides it. A later release could then remove
+``Cmd``, and ``cmd`` would take effect although it has not changed.
 """
 
 import json
@@ -35,9 +44,13 @@ from quorumseal.oci.manifests import (
 
 _SCHEMA_VERSION: Final = 2
 DESCRIPTIVE_ANNOTATION: Final = re.compile(r"org\.opencontainers\.image\.(?!ref\.)")
-"""Matches the standard annotations that only describe an image, such as the time when it was built."""
-_PLATFORM_FIELDS: Final = ("os", "architecture", "variant", "os.version")
-_SELECTOR_FIELDS: Final = (*_PLATFORM_FIELDS, "os.features")
+"""Matches the standard annotations that only describe an image, such as the time when it was built.
+
+The exception is ``org.opencontainers.image.ref.name``, because tools look an image up by that name.
+"""
+_NAME_FIELDS: Final = ("os", "architecture", "variant", "os.version")
+"""The parts of a platform's name, such as ``linux/arm64/v8``."""
+_PLATFORM_FIELDS: Final = (*_NAME_FIELDS, "os.features")
 """The fields by which a runtime chooses a platform."""
 _SETTING_TYPES: Final[Mapping[str, type]] = {
     "User": str,
@@ -52,8 +65,9 @@ _SETTING_TYPES: Final[Mapping[str, type]] = {
     "Shell": list,
     "OnBuild": list,
 }
+"""The known settings, with their JSON types."""
 _CONTAINER_RECORDS: Final = ("Image", "Hostname")
-"""Some builders record their temporary container in these fields. No runtime acts on them."""
+"""Some builders record their temporary container in these fields. They are treated as labels."""
 _OPTIONAL_SETTINGS: Final = (
     *("AttachStdin", "AttachStdout", "AttachStderr", "Tty", "OpenStdin", "StdinOnce"),
     *("Domainname", "ArgsEscaped", "NetworkDisabled", "MacAddress"),
@@ -63,15 +77,16 @@ _BUILD_RECORDS: Final = (
     *("created", "author", "comment", "history", "container", "parent", "docker_version"),
     *("moby.buildkit.cache.v0", "moby.buildkit.buildinfo.v1"),
 )
-"""The fields of a configuration that only record how the image was built."""
+"""The fields of a configuration that only record how the image was built. They are ignored."""
 
 
 class Configuration(Frozen):
     """The parsed configuration of an image. Its strings come from the image's builder and are untrusted."""
 
     platform: str
-    selector: dict[str, Any]
-    """The fields that say which platform the image is for."""
+    """The platform's name, such as ``linux/amd64``."""
+    platform_fields: dict[str, Any]
+    """The fields from which that name was made, and ``os.features``, which the name does not show."""
     settings: dict[str, str]
     """What controls whether a runtime chooses this image, and how it starts. Lists are shell-quoted."""
     labels: dict[str, str]
@@ -83,15 +98,18 @@ class Configuration(Frozen):
 def read_configuration(data: bytes) -> Configuration:
     """Parse a configuration, and refuse settings that runtimes could interpret differently.
 
-    A registry can also store other things than images, such as Helm charts, whose configurations have their
-    own fields. For an image, the caller must therefore add ``unknown_config_fields``.
+    A configuration has two nested objects with settings. ``config`` says how a container starts, and
+    ``container_config`` records the temporary container in which the image was built.
+
+    The result lacks the unknown fields at the top level, because this may be the configuration of something
+    else, such as a Helm chart. A caller that has found it to be an image adds ``unknown_config_fields``.
     """
-    fields = read_object(read_json(data), *_SELECTOR_FIELDS, "config", "container_config", "rootfs")
+    fields = read_object(read_json(data), *_PLATFORM_FIELDS, "config", "container_config", "rootfs")
     runtime = read_object(fields.get("config") or {}, *_SETTING_TYPES, "Labels")
     for structure in runtime, runtime.get("Healthcheck"), fields.get("container_config"):
         check_field_names(structure)
 
-    # Podman prefers the health check of the container in which the image was built.
+    # Podman prefers the health check in ``container_config``, while Docker uses the one in ``config``.
     healthcheck = read_object(fields.get("container_config") or {}, "Healthcheck").get("Healthcheck")
     if healthcheck is not None and healthcheck != runtime.get("Healthcheck"):
         refuse_image("it has two different health checks")
@@ -109,7 +127,7 @@ def read_configuration(data: bytes) -> Configuration:
 
     return Configuration(
         platform=read_platform_name(fields),
-        selector=read_selector(fields),
+        platform_fields=read_platform_fields(fields),
         settings=settings,
         labels=labels,
         diff_ids=diff_ids,
@@ -154,20 +172,24 @@ def _read_setting(name: str, value: Any) -> str:
     return shlex.join(read_strings(value))
 
 
-def read_selector(value: object) -> dict[str, Any]:
-    fields = read_object(value, *_SELECTOR_FIELDS)
-    return {name: fields[name] for name in _SELECTOR_FIELDS if fields.get(name)}
+def read_platform_fields(value: object) -> dict[str, Any]:
+    """Return the fields that name a platform, from a configuration or from an entry of an index."""
+    fields = read_object(value, *_PLATFORM_FIELDS)
+    return {name: fields[name] for name in _PLATFORM_FIELDS if fields.get(name)}
 
 
-def selector_for(name: str) -> dict[str, str]:
-    """Return the usual selector for a name, such as the fields os and architecture for linux/amd64."""
+def usual_platform_fields(name: str) -> dict[str, str]:
+    """Return the fields that a reader of a name expects, such as os and architecture for linux/amd64.
+
+    If an image's real fields differ from these, its name does not tell all, so they become a setting.
+    """
     parts = name.split("/") if name else []
     return dict(zip(("os", "architecture", "variant"), parts, strict=False))
 
 
 def read_platform_name(value: object) -> str:
-    fields = read_object(value, *_PLATFORM_FIELDS)
-    parts = read_strings([fields[key] for key in _PLATFORM_FIELDS if fields.get(key)])
+    fields = read_object(value, *_NAME_FIELDS)
+    parts = read_strings([fields[key] for key in _NAME_FIELDS if fields.get(key)])
     name = "/".join(parts)
     # Screens show the name without quotes, and a slash would make it ambiguous.
     if not all(re.fullmatch(r"[\w.+-]{1,64}", part, re.ASCII) for part in parts):
@@ -176,7 +198,7 @@ def read_platform_name(value: object) -> str:
 
 
 def unknown_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
-    """Return a setting for each field that is not ``known``, because some runtime could act on it."""
+    """Return a setting for each field that is not ``known``. ``source`` starts the name of each setting."""
     check_field_names(fields)
     others = [name for name in fields if name not in known]
     return {f"{source} field {name}": json.dumps(fields[name]) for name in others}
@@ -184,7 +206,7 @@ def unknown_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[
 
 def unknown_top_level_fields(source: str, fields: Mapping[str, Any], *known: str) -> dict[str, str]:
     """Return the unknown fields at the top level of a manifest or an index."""
-    if fields.get("schemaVersion") == _SCHEMA_VERSION:  # Any other version counts as unknown.
+    if fields.get("schemaVersion") == _SCHEMA_VERSION:  # Any other version becomes a setting.
         known += ("schemaVersion",)
     return unknown_fields(source, fields, "mediaType", "annotations", *known)
 
@@ -204,21 +226,23 @@ def unknown_manifest_fields(manifest: Mapping[str, Any], *known: str) -> dict[st
 def unknown_config_fields(data: bytes) -> dict[str, str]:
     """Return the unknown fields of an image's configuration, which ``read_configuration`` has accepted."""
     fields = read_json(data)
-    known = [*_SELECTOR_FIELDS, *_BUILD_RECORDS, "config", "rootfs"]
-    if isinstance(fields.get("config"), dict):  # Otherwise, Buildah takes all settings from container_config.
+    known = [*_PLATFORM_FIELDS, *_BUILD_RECORDS, "config", "rootfs"]
+    # ``container_config`` is only a record of the build, unless ``config`` is missing. Buildah then uses it.
+    if isinstance(fields.get("config"), dict):
         known.append("container_config")
     settings = unknown_fields("Config", fields, *known)
 
+    # The only standard type of file system is "layers". Any other type becomes a setting.
     rootfs = fields.get("rootfs", {})
     known = ["diff_ids", "type"] if rootfs.get("type") == "layers" else ["diff_ids"]
     return settings | unknown_fields("Rootfs", rootfs, *known)
 
 
 def settings_of_entry(entry: Mapping[str, Any], name: str) -> dict[str, str]:
-    """Return an index's entry as a setting. An entry that only names its platform needs no setting.
+    """Return an index's entry as one setting, unless the entry says nothing but the platform ``name``.
 
     Runtimes choose an entry by more than its platform. Podman, for example, prefers one that has a certain
-    annotation. The setting therefore has everything that is not known to be harmless, exactly as written.
+    annotation. The setting therefore has everything but the location and the descriptive annotations.
     """
     fields = {key: value for key, value in entry.items() if key not in CONTENT_FIELDS}
     annotations = read_text_map(fields.pop("annotations", None))
@@ -226,6 +250,6 @@ def settings_of_entry(entry: Mapping[str, Any], name: str) -> dict[str, str]:
     if others:
         fields["annotations"] = others
 
-    if fields == {"platform": selector_for(name)}:
+    if fields == {"platform": usual_platform_fields(name)}:
         return {}
     return {"Entry in the index": json.dumps(fields)}

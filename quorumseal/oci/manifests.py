@@ -5,15 +5,21 @@ An image consists of three kinds of documents. An *index* lists one manifest for
 lists a configuration and the layers. The *configuration* says how a container starts. One document refers to
 another through a *descriptor*, which gives the media type, digest, and size of the content.
 
-Most container tools are written in Go, whose JSON parser matches field names in any letter case, and merges
-repeated fields. The functions here refuse such documents. Their error messages are clauses in which "it"
-means the image, so callers must name the image first.
+Most container tools are written in Go, whose JSON parser reads ``cmd`` as ``Cmd``, and merges repeated
+fields. Python does neither, so we could show approvers one value while a runtime uses another. Three checks
+prevent that:
+
+* ``read_json`` refuses the same name twice.
+* ``read_object`` refuses another spelling of a field that the caller is about to read.
+* ``check_field_names`` refuses two spellings of any name, for objects whose unknown fields matter too.
+
+The error messages are clauses in which "it" means the image, so callers must name the image first.
 """
 
 import json
 import re
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final, NoReturn
 
 from quorumseal.errors import quoted
@@ -50,6 +56,10 @@ class Descriptor(Frozen):
     annotations: tuple[tuple[str, str], ...] = ()
 
 
+FetchDocument = Callable[[Descriptor], bytes]
+"""A function that loads a manifest or a configuration. ``fetch_checked`` verifies the result."""
+
+
 def refuse_image(reason: str) -> NoReturn:
     """Raise the error for a malformed or ambiguous image."""
     raise ImageError("image.malformed", reason)
@@ -67,6 +77,23 @@ def read_json(data: bytes) -> Any:
     try:
         return json.loads(data.decode(), object_pairs_hook=read_pairs)
     except (ValueError, RecursionError):
+        refuse_image("one of its JSON documents is damaged")
+
+
+def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
+    """Load the document that a descriptor refers to, and verify its digest and size."""
+    data = fetch(descriptor)
+    if digest_of(data) != descriptor.digest or len(data) != descriptor.size:
+        refuse_image("one of its manifests or blobs does not have the declared digest and size")
+    check_unicode(data)
+    return data
+
+
+def check_unicode(data: bytes) -> None:
+    """Refuse a JSON document that has an unpaired surrogate. Go reads all of those as the same character."""
+    try:
+        json.dumps(read_json(data), ensure_ascii=False).encode()
+    except (UnicodeError, RecursionError):
         refuse_image("one of its JSON documents is damaged")
 
 
@@ -97,8 +124,8 @@ def read_manifest(data: bytes, media_type: str) -> dict[str, Any]:
     """
     fields = read_object(read_json(data), *_MANIFEST_FIELDS)
     is_index = "manifests" in fields
-    is_both = is_index and not fields.keys().isdisjoint({"layers", "config"})
-    if is_both or "fsLayers" in fields:
+    is_both = is_index and ("layers" in fields or "config" in fields)
+    if is_both or "fsLayers" in fields:  # That field makes some runtimes read Docker's obsolete schema 1.
         refuse_image("it could be read either as an image or as a list of images")
 
     default_type = INDEX if is_index else MANIFEST  # Only the OCI formats may omit their type.
@@ -140,7 +167,7 @@ def read_descriptor(value: Any) -> Descriptor:
             cause="external_layer",
         )
 
-    embedded = value.get("data")
+    embedded = value.get("data")  # A runtime may use this copy of the content instead of downloading it.
     if embedded and not _is_embedded_copy(embedded, digest):
         refuse_image("it embeds a copy of a manifest or blob that differs from the original")
 
@@ -168,7 +195,7 @@ def _is_embedded_copy(text: Any, digest: str) -> bool:
 
 
 def check_field_names(fields: object) -> None:
-    """Refuse field names that some parser could take for other names."""
+    """Refuse field names that some parser could take for other names. Only a JSON object has any."""
     if not isinstance(fields, dict):
         return
 
@@ -183,6 +210,7 @@ def check_field_names(fields: object) -> None:
 
 
 def read_text_map(value: object) -> dict[str, str]:
+    """Return a JSON object of labels or annotations, which may be missing."""
     texts = read_object(value or {})
     if not all(isinstance(text, str) for text in texts.values()):
         refuse_image("one of its labels or annotations is not a string")
