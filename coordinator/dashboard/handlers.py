@@ -13,8 +13,9 @@ from coordinator.dashboard.queries import LogSnapshot
 from coordinator.dashboard.search import is_searchable, search_releases
 from coordinator.dashboard.settings import DashboardSettings
 from quorumseal.artifacts.digests import find_sha256
+from quorumseal.audit.approval_count import count_approvals
 from quorumseal.audit.catalog import EXCEPTION_QUERIES
-from quorumseal.audit.overview import count_approvals, summarize_exceptions, vetoes_in, vetoes_text
+from quorumseal.audit.overview import summarize_exceptions, vetoes_in, vetoes_text
 from quorumseal.audit.rows import exceptions_in
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
