@@ -32,9 +32,10 @@ def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
     Besides the fields, that is the tarball's digest, and whether the tarball is at the registry itself.
     """
     url = manifest["dist"]["tarball"]
-    # The tarball must be under the registry's URL, because npm ignores the digest of a URL that looks like a
-    # Git repository. GitLab keeps tarballs elsewhere on its host. We allow that if the path has "/-/", which
-    # GitLab's URLs for cloning never have.
+    # If the URL looks like a Git repository, npm clones it and ignores the digest. The tarball must therefore
+    # be under the registry's URL. GitLab's registry serves tarballs from another path on its host, and that
+    # host also has repositories. A tarball's path contains "/-/" and a repository's never does, so such a
+    # path may be anywhere on the registry's host.
     prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
     host = "registry" if is_allowed(url, [prefix]) else url
     return _fields_of(manifest) | {"digest": manifest["dist"].get("integrity"), "download host": host}

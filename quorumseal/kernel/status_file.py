@@ -83,7 +83,7 @@ class VerifiedStatus(Frozen):
         """
         return other.policy.digest in self.policy.lineage and other.policy.root in self.roots
 
-    def heads_containing(self, commit: str) -> tuple[str, ...]:
+    def heads_covering(self, commit: str) -> tuple[str, ...]:
         """Return the heads that cover a commit, or an empty tuple if the commit is not listed."""
         if commit not in self.commits:
             return ()

@@ -3,16 +3,30 @@
 
 A new log inherits a list of outcomes, as in the worked example in the docstring of ``quorumseal.kernel``.
 To *retire* a release is to leave its outcome out of that list. This makes the status file smaller, and
-verifiers then refuse the release. Holds that have ended can be retired too. Because the list changes, so do
-its heads, and the cutoff of each revoked key (the head ``good_until``) must be restated.
+verifiers then refuse the release. Holds that have ended can be retired too, but revocations cannot.
 
 Only *settled* outcomes can be retired, which are those from before the active policy was logged. Witnesses
-require a new log to inherit all later outcomes, as well as every revocation (specification rule W5). A
-release that is approved while the proposal is being signed therefore cannot be dropped unnoticed.
+require a new log to inherit all later outcomes (specification rule W5), so that a release which is approved
+while the proposal is being signed cannot be dropped unnoticed. To settle them, the administrators *renew* the
+policy, which means that they sign an unchanged copy with a later expiry.
 
-A malicious proposer could use a retirement to drop a revocation, to reorder or invent outcomes, or to move a
-cutoff so that a thief's release becomes valid. Each administrator's agent therefore takes only the set of
-retired outcomes from a proposal, drafts the proposal again from its own replica, and requires the same bytes.
+In this example, the administrators retire 1.0. The active policy was logged at H3, so 1.2 must stay::
+
+    the old list:   (empty)   1.0 is released   1.1 is released   1.1 is revoked   1.2 is released
+    its heads:      H0        H1                H2                H3               H4
+    the new list:   (empty)                     1.1 is released   1.1 is revoked   1.2 is released
+    its heads:      N0                          N1                N2               N3
+
+The new policy must use the new heads. Its ``seen`` is N3. If a revoked key had the cutoff (``good_until``)
+H2, it gets N1, and if it had H1, it gets N0.
+
+The proposer calls ``select_retired`` and ``draft_new_log``. A malicious proposer could instead drop a
+revocation, reorder or invent outcomes, or move a cutoff so that a thief's release becomes valid. Each
+administrator's agent therefore calls ``check_retirement``, which drafts the proposal again from that agent's
+own replica, and then ``describe_retirement``, which tells the administrator what would be retired.
+
+The functions get the replica as a ``PolicyContext``, whose ``outcomes`` and ``heads`` are the old list and
+its heads. An outcome is identified by the digest of its commit entry.
 """
 
 from collections.abc import Iterator, Set
@@ -51,14 +65,15 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
     state = context.state
     kept = set[str]()
     for name in sorted(keep):
-        commits = context.history.find(index_keys.released(*name.split("@", 1)))
+        product_and_version = name.split("@", 1)  # Without a version, this finds all of a product's releases.
+        commits = context.history.find(index_keys.released(*product_and_version))
         if not commits:
             raise invalid("keep_unknown", name=name, suggestion=did_you_mean(name, products_of(state.policy)))
         kept.update(stored.entry.digest for stored in commits)
     selected = {digest for digest, stored in context.commits.items() if stored.entry.at < before} - kept
 
-    # A selected release that is not settled cannot be retired yet. Instead of keeping it silently, ask for a
-    # renewal of the policy, which settles it. An unsettled hold is simply kept.
+    # The proposer expects every selected release to be retired, so an unsettled one is an error. Only the
+    # outcomes of holds and revocations have a ``revocation``. Those that cannot be retired are simply kept.
     unsettled = context.outcomes[_count_settled(context) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
         raise PolicyError("policy.renew_first", "renew_first")
@@ -70,44 +85,46 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
 
 
 def _count_settled(context: PolicyContext) -> int:
-    """Return how many outcomes are settled. ``heads[n]`` is the head that covers the first n outcomes."""
+    """Return how many outcomes are settled. In the example, the last settled head is H3, so there are 3."""
     return context.heads.index(context.state.witness_state.settled)
 
 
 def _retirable(context: PolicyContext) -> set[str]:
     """Return the commit digests of the settled releases, and of the settled holds that have ended."""
+    # A hold's end is compared with the log's time instead of a clock, so that all administrators agree.
     latest_entry_at = context.state.witness_state.at
 
     retirable = set()
     for outcome in context.outcomes[: _count_settled(context)]:
-        is_active_stop = outcome.revocation and outcome.revocation.is_active_at(latest_entry_at)
-        if not is_active_stop:
+        is_in_effect = outcome.revocation and outcome.revocation.is_active_at(latest_entry_at)
+        if not is_in_effect:
             retirable.add(outcome.commit)
     return retirable
 
 
 def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at: datetime) -> Proposal:
-    """Draft a copy of the current policy that starts a new log without the ``retired`` commits."""
+    """Draft a copy of the current policy that starts the log ``origin`` without the ``retired`` commits."""
     state = context.state
-    policy = draft_log_change(
-        state, context.history, origin=origin, log_key=state.policy.log.key, at=at
-    ).policy
+    draft = draft_log_change(state, context.history, origin=origin, log_key=state.policy.log.key, at=at)
     inherited = tuple(outcome for outcome in context.outcomes if outcome.commit not in retired)
 
-    # A cutoff must cover the same outcomes as before, apart from the retired ones. If an old head covered
-    # five outcomes, of which three are kept, it becomes the new head that covers three outcomes.
+    # Each old head maps to the new head that covers the same outcomes, apart from the retired ones. In the
+    # example, H0 to H4 cover 0, 0, 1, 2, and 3 kept outcomes, so they map to N0, N0, N1, N2, and N3.
     kept_counts = accumulate((outcome.commit not in retired for outcome in context.outcomes), initial=0)
     new_heads = heads_of(inherited)
-    restated = {old: new_heads[count] for old, count in zip(context.heads, kept_counts, strict=True)}
-    revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
+    new_head_of = {old: new_heads[count] for old, count in zip(context.heads, kept_counts, strict=True)}
+    revoked_keys = [replace(key, good_until=new_head_of[key.good_until]) for key in draft.policy.revoked_keys]
 
     # The administrators sign the inherited list by signing its last head, as ``seen``.
-    policy = replace(policy, seen=new_heads[-1], revoked_keys=revoked_keys)
+    policy = replace(draft.policy, seen=new_heads[-1], revoked_keys=tuple(revoked_keys))
     return Proposal(policy_payload=write_payload(policy), inherited=inherited)
 
 
 def is_retirement(proposal: Proposal, context: PolicyContext) -> bool:
-    """Return whether a proposal starts a new log that does not inherit exactly the known outcomes."""
+    """Return whether a proposal starts a new log whose list differs in any way from the old list.
+
+    A list with reordered or invented outcomes counts too, so that ``check_retirement`` gets to refuse it.
+    """
     is_new_log = proposal.policy.log.origin != context.state.policy.log.origin
     return is_new_log and proposal.inherited != context.outcomes
 
@@ -118,26 +135,29 @@ def _retired_by(proposal: Proposal, context: PolicyContext) -> set[str]:
 
 
 def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:
-    """Reject a new log unless it only retires releases and ended holds, and possibly renews the policy.
+    """Refuse a proposal, for which ``is_retirement`` is true, unless an honest proposer could have made it.
 
-    This applies only to a proposal for which ``is_retirement`` is true.
+    Only three choices are taken from the proposal: what it retires, the new log's name, and the policy's
+    expiry. Everything else must equal this agent's own draft.
     """
     policy = proposal.policy
-    allowed = draft_new_log(context, _retired_by(proposal, context), origin=policy.log.origin, at=at)
+    honest = draft_new_log(context, _retired_by(proposal, context), origin=policy.log.origin, at=at)
 
-    # Our draft keeps everything that may not be retired, so the lists differ if the proposal drops a
-    # revocation. Only a recovery changes the log key, and a recovery must not also retire releases.
-    if proposal.inherited != allowed.inherited or policy.log.key != allowed.policy.log.key:
+    # If the proposal drops a revocation, our draft still has it, so the lists differ. The log's key changes
+    # only when a lost coordinator is replaced, and such a proposal must inherit the whole list.
+    if proposal.inherited != honest.inherited or policy.log.key != honest.policy.log.key:
         raise unsafe("new_log_differs")
-    if proposal.policy_payload != write_payload(replace(allowed.policy, expires=policy.expires)):
+    if proposal.policy_payload != write_payload(replace(honest.policy, expires=policy.expires)):
         raise unsafe("retirement_changes_more")
 
 
 def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
-    """Report, for each product, how many releases a checked proposal retires, and name the newest of them.
+    """Yield the notices that tell an administrator which releases a checked proposal retires.
 
-    Naming the newest keeps a proposer from hiding a current release among thousands of old releases. Every
-    older release that is kept is named too, so every older release that the report does not name is retired.
+    There can be thousands, so each product gets two notices. The first counts the retired releases and names
+    the newest ones, so that a current release cannot hide among them. The second names the exceptions, which
+    are kept although they are older than a retired release. For example: "Retires 3.2, 3.1, and 500 more" and
+    "Keeps the older 2.9".
     """
     history = context.history
     retired = _retired_by(proposal, context)

@@ -114,7 +114,7 @@ def test_a_status_has_1_to_32_proofs_and_up_to_100_ceremonies(
 
 def test_a_commit_is_contained_in_every_head_from_its_first_occurrence() -> None:
     status = replace(PROVEN, commits=("a", "b", "a"), heads=("0", "1", "2", "3"))
-    assert [status.heads_containing(commit) for commit in "abc"] == [("1", "2", "3"), ("2", "3"), ()]
+    assert [status.heads_covering(commit) for commit in "abc"] == [("1", "2", "3"), ("2", "3"), ()]
 
 
 LATE: Final = START + 29 * DAY
