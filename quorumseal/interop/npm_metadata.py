@@ -34,10 +34,11 @@ def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
     url = manifest["dist"]["tarball"]
     # If the URL looks like a Git repository, npm clones it and ignores the digest. The tarball must therefore
     # be under the registry's URL. GitLab's registry serves tarballs from another path on its host, and that
-    # host also has repositories. A tarball's path contains "/-/" and a repository's never does, so such a
-    # path may be anywhere on the registry's host.
+    # host also has repositories. A tarball's path contains "/-/" and a repository's never does, so
+    # https://HOST/api/widget/-/widget.tgz is allowed, and https://HOST/team/widget.git is not.
     prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
-    host = "registry" if is_allowed(url, [prefix]) else url
+    # The uploader chooses the URL, so it must not be able to equal the word that we expect.
+    host = "registry" if is_allowed(url, [prefix]) else f"elsewhere, at {url}"
     return _fields_of(manifest) | {"digest": manifest["dist"].get("integrity"), "download host": host}
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.interop.npm_metadata import integrity_of
+from quorumseal.interop.npm_metadata import expected_metadata, integrity_of, served_metadata
 from signer_agent.monitor.items import CannotTellError
 from signer_agent.monitor.npm import find_difference, read_packument
 from tests.signer_agent.inspection.archives import entry, tgz
@@ -78,3 +78,12 @@ def test_the_default_port_of_a_tarball_or_a_registry_is_no_difference() -> None:
 )
 def test_a_tarball_at_another_scheme_host_or_port_is_a_difference(origin: str) -> None:
     assert "download host" in compare_an_honest_package(origin)
+
+
+def test_a_tarball_url_cannot_pose_as_the_expected_download_host() -> None:
+    expected = expected_metadata({}, b"")
+    dist = {"tarball": expected["download host"], "integrity": expected["digest"]}
+
+    served = served_metadata({"dist": dist}, "https://npm.acme.example/")
+
+    assert [name for name in expected if served[name] != expected[name]] == ["download host"]
