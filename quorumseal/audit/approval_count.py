@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Computes the first line of an audit, such as "all 6 releases had the required approvals".
 
-An audit covers a *period* of the log. Every version with a commit entry in that period is in the total. A
+An audit covers a *period* of the log. Every version whose release was committed then is in the total. A
 commit entry alone does not show that the right people approved the version, because it can have a ``Defect``.
 A later approval of the same files makes up for that, if it has no defect itself. For example::
 
@@ -137,7 +137,8 @@ def _list_defects(
 def _find_defect(release: CeremonyState, audit: AuditScope, verified_until: datetime | None) -> Defect | None:
     """Return the first defect of one approved request, in the order of ``Defect``, or None."""
     state = audit.state
-    # A revoked key still counts for the releases from before its theft. It is void for the later ones.
+    # A revoked key still counts for the releases from before its theft. It is void for the later ones. That
+    # cannot be decided for a release that a new log left out, which is reported as not inherited instead.
     if needs_any_of(release, find_void_keys(release, state.policy.revoked_keys, state, audit.store)):
         return Defect.REVOKED_KEY
     # For a key that is only blocked, nobody has dated the theft yet, so any of its signatures is in doubt.

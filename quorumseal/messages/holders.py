@@ -39,7 +39,7 @@ class _Subject(NamedTuple):
 def describe_waits(
     waiting: Mapping[str, Sequence[AwaitedHolder]], opening: str = "The"
 ) -> list[HoldersAwaitedError]:
-    """Return errors that say what is waiting. Subjects that wait for the same holders share an error.
+    """Return errors that say what is waiting. Releases, or keys, with the same holders share an error.
 
     Args:
         waiting: The awaited holders by subject, as the coordinator reports them. A subject is either a

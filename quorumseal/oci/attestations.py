@@ -3,7 +3,7 @@
 
 BuildKit, Docker's builder, adds *attestations* to an index. They are manifests under the platform
 ``unknown/unknown``, whose layers describe the build. Reviews skip them, so an attacker could hide a real
-image there. ``check_attestation`` therefore accepts only a manifest that has nothing to run.
+image there. ``check_attestation`` therefore refuses one that a runtime could choose as an image.
 
 A manifest with a ``subject`` field is a *referrer*. A registry attaches it to the image that the field names,
 which is how signatures are stored. The registry Harbor can be told to serve only signed images. If a release
@@ -76,7 +76,8 @@ def _is_buildkit_referrer(fields: Mapping[str, Any], size: int, images: set[str]
     if size > _MAX_ATTESTATION_MANIFEST_BYTES or fields.get("annotations"):
         return False
 
-    # The publisher marks its own referrers with this prefix. It would try to delete this one too, and fail.
+    # The publisher marks its own referrers with this prefix, and would try to delete this one too. A registry
+    # can refuse that, because the index refers to it.
     if '"dev.quorumseal.' in json.dumps(fields):
         return False
 
@@ -103,7 +104,7 @@ def check_attestation(entry: Mapping[str, Any], data: bytes, fetch: FetchDocumen
     config_data = fetch_checked(read_blob_descriptor(fields.get("config")), fetch)
     configuration = read_configuration(config_data)
 
-    # An attestation has no name by which a runtime could find it, no file system, and no platform.
+    # An attestation has no name by which a runtime could find it, only layers of one type, and no platform.
     for name, _ in descriptor.annotations:
         if not _ATTESTATION_ANNOTATION.match(name):
             _refuse_attestation("annotation", name)
@@ -113,7 +114,7 @@ def check_attestation(entry: Mapping[str, Any], data: bytes, fetch: FetchDocumen
     if configuration.platform not in ("", "unknown/unknown"):
         _refuse_attestation("platform", configuration.platform)
 
-    # It also has nothing that a review would have shown.
+    # It also has no settings or labels. The annotations of its manifest and its blobs are not checked here.
     settings = configuration.settings | configuration.labels
     settings |= unknown_fields("Entry", entry, *DESCRIPTOR_FIELDS, "artifactType")
     settings |= unknown_manifest_fields(fields, "artifactType", "subject")

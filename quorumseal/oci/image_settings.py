@@ -5,7 +5,7 @@ Each field of an image is treated in one of three ways::
 
     treatment   which fields                                     if the field changes
     setting     A runtime acts on it, or we do not know it.      The review warns.
-    label       It only describes the image.                     The review lists the change.
+    label       It is a label or an annotation.                  The review lists the change.
     ignored     It only records the build, such as ``created``.  Nothing is shown.
 
 Settings and labels are pairs of a name and a text. A review matches the old and the new image's pairs by
@@ -137,7 +137,8 @@ def read_configuration(data: bytes) -> Configuration:
 def _read_settings(runtime: Mapping[str, Any]) -> dict[str, str]:
     """Return the known runtime settings, followed by the unknown ones, on which a runtime could also act."""
     settings = {name: _read_setting(name, runtime[name]) for name in _SETTING_TYPES if runtime.get(name)}
-    settings.pop("Env", None)  # Each variable is a setting of its own, so that it is compared by itself.
+    # That has also checked the type of Env. Each variable is a setting of its own, to be compared by itself.
+    settings.pop("Env", None)
     settings |= _read_environment(runtime.get("Env") or [])
 
     for name, value in runtime.items():
@@ -181,7 +182,7 @@ def read_platform_fields(value: object) -> dict[str, Any]:
 def usual_platform_fields(name: str) -> dict[str, str]:
     """Return the fields that a reader of a name expects, such as os and architecture for linux/amd64.
 
-    If an image's real fields differ from these, its name does not tell all, so they become a setting.
+    If an image's real fields differ from these, its name does not tell all, so callers make them a setting.
     """
     parts = name.split("/") if name else []
     return dict(zip(("os", "architecture", "variant"), parts, strict=False))

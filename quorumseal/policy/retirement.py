@@ -26,7 +26,7 @@ administrator's agent therefore calls ``check_retirement``, which drafts the pro
 own replica, and then ``describe_retirement``, which tells the administrator what would be retired.
 
 The functions get the replica as a ``PolicyContext``, whose ``outcomes`` and ``heads`` are the old list and
-its heads. An outcome is identified by the digest of its commit entry.
+its heads. An outcome is identified by the digest of its commit entry, and ``commits`` has those entries.
 """
 
 from collections.abc import Iterator, Set
@@ -72,8 +72,8 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
         kept.update(stored.entry.digest for stored in commits)
     selected = {digest for digest, stored in context.commits.items() if stored.entry.at < before} - kept
 
-    # The proposer expects every selected release to be retired, so an unsettled one is an error. Only the
-    # outcomes of holds and revocations have a ``revocation``. Those that cannot be retired are simply kept.
+    # The proposer expects every selected release to be retired, so an unsettled one is an error. That does
+    # not apply to a hold or a revocation (an outcome with a ``revocation``), which is kept if it must stay.
     unsettled = context.outcomes[_count_settled(context) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
         raise PolicyError("policy.renew_first", "renew_first")
@@ -143,8 +143,8 @@ def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime
     policy = proposal.policy
     honest = draft_new_log(context, _retired_by(proposal, context), origin=policy.log.origin, at=at)
 
-    # If the proposal drops a revocation, our draft still has it, so the lists differ. The log's key changes
-    # only when a lost coordinator is replaced, and such a proposal must inherit the whole list.
+    # If the proposal drops a revocation, our draft still has it, so the lists differ. A new log with another
+    # key is a recovery, which must inherit the whole list.
     if proposal.inherited != honest.inherited or policy.log.key != honest.policy.log.key:
         raise unsafe("new_log_differs")
     if proposal.policy_payload != write_payload(replace(honest.policy, expires=policy.expires)):
@@ -154,10 +154,10 @@ def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime
 def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Yield the notices that tell an administrator which releases a checked proposal retires.
 
-    There can be thousands, so each product gets two notices. The first counts the retired releases and names
-    the newest ones, so that a current release cannot hide among them. The second names the exceptions, which
-    are kept although they are older than a retired release. For example: "Retires 3.2, 3.1, and 500 more" and
-    "Keeps the older 2.9".
+    There can be thousands, so each product gets two notices. The first counts the retired releases, and names
+    the ones that were approved last. The second names the releases that are kept although they are older than
+    a retired one, so an older release that it does not name is retired. For example: "Retires 3.2, 3.1, and
+    500 more" and "Keeps the older 2.9".
     """
     history = context.history
     retired = _retired_by(proposal, context)
