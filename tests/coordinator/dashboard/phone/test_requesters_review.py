@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A requester hides an install script from their own review. The page and the coordinator are honest."""
 
+import re
 import subprocess
 import sys
 from contextlib import closing
@@ -67,9 +68,17 @@ def test_no_phone_is_asked_to_approve_after_only_the_requesters_review(
         subprocess.run(command, cwd=home, env=team._environment_of("alice"), check=True)
         mail_to("bob", receiver, "Please review widget 1.0")
         assert "postinstall: node setup.js" in team.run("bob", "review widget@1.0", exit_code=None).text
+
+        # Pia can veto from her phone, so she gets a link, but its page does not let her approve.
+        offer = mail_to("pia", receiver, "You can veto widget 1.0")
+        phone.open(re.findall(r"\S+/#\S+", offer)[0])
+        assert phone.buttons == ["Reject…"]
+
         team.run("bob", "reject widget@1.0 --reason No. --yes")
         mail_to("alice", receiver, "rejected")
         to_pia = [mail for mail in receiver.mails if "pia" in mail["To"] and "widget" in mail["Subject"]]
-        for mail in to_pia:
+        offer_mail, *later_mails = to_pia
+        assert offer_mail["Subject"] == "You can veto widget 1.0"
+        for mail in later_mails:
             assert "rejected" in mail["Subject"]
             assert "/#" not in mail.get_content()
