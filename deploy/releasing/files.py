@@ -13,7 +13,7 @@ from deploy.releasing import components
 from deploy.releasing.archives import pack, sha256_of
 from deploy.releasing.image import build_image, choose_base
 
-GO = "go1.26.8"
+GO = "go1.27.5"
 """The Go version is pinned for reproducibility. Any other Go version downloads and verifies this one."""
 
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/mldsa"
+	"crypto/mldsa"
 
 	pb "quorumseal.dev/examples/go-approver/api"
 )

@@ -1,13 +1,13 @@
 module quorumseal.dev/tests/c2sp
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/transparency-dev/formats v0.1.1
-	golang.org/x/mod v0.36.0
+	golang.org/x/mod v0.44.0
 )
 
 require (
-	filippo.io/mldsa v0.0.0-20260215214346-43d0283efc3e // indirect
-	golang.org/x/crypto v0.52.0 // indirect
+	filippo.io/mldsa v1.0.0 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
 )

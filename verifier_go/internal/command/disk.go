@@ -30,8 +30,7 @@ var (
 )
 
 func unreadable(path string, err error) error {
-	var withPath *fs.PathError
-	if errors.As(err, &withPath) {
+	if withPath, ok := errors.AsType[*fs.PathError](err); ok {
 		err = withPath.Err // The text of a PathError contains the path without any escaping.
 	}
 	return &rules.Error{Code: "usage.unreadable", Detail: fmt.Sprintf("%s: %v", display.Untrusted(path), err)}

@@ -2,7 +2,7 @@
 
 package proofs
 
-import "filippo.io/mldsa"
+import "crypto/mldsa"
 
 // SecondSignatureBytes is the length of an envelope's mldsa44 field: a second key, followed by its signature.
 const SecondSignatureBytes = mldsa.MLDSA44PublicKeySize + mldsa.MLDSA44SignatureSize

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"filippo.io/mldsa"
+	"crypto/mldsa"
 )
 
 func must[T any](value T, err error) T {

@@ -46,8 +46,7 @@ func unknownSchemeError(key proofs.Key) error {
 
 // AsError returns the Error in err's chain. Any other error is a bug, and gets the code "defect".
 func AsError(err error) *Error {
-	var failure *Error
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*Error](err); ok {
 		return failure
 	}
 	return &Error{Code: "defect", Detail: strconv.QuoteToASCII(err.Error())}

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"filippo.io/mldsa"
+	"crypto/mldsa"
 
 	"quorumseal.dev/verifier/internal/proofs"
 )
