@@ -62,7 +62,7 @@ class LogSource(Frozen):
     period: Period
 
     @classmethod
-    def of(cls, options: SourceOptions) -> "LogSource":
+    def of(cls, options: SourceOptions) -> LogSource:
         """Validate the options and convert them to a ``LogSource``."""
         period = Period(since=options.since, until=options.until)
         if period.since and period.until and period.until <= period.since:

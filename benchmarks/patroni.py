@@ -37,7 +37,7 @@ def call(port: int, path: str, body: object = None) -> tuple[int, bytes]:
             )
             response = connection.getresponse()
             return response.status, response.read()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return 0, b""
 
 

@@ -12,7 +12,7 @@ from datetime import datetime
 from functools import partial
 from math import floor
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 from unittest.mock import patch
 
 from coordinator.log.tip import LogTip
@@ -64,8 +64,8 @@ _FINDINGS: Final = write_findings(
     [Finding(code="files", severity=Severity.PROVED, message="The files match")]
 )
 
-Signed: TypeAlias = tuple[Envelope, list[Attachment]]
-Step: TypeAlias = tuple[datetime, Callable[[Batch], None]]
+type Signed = tuple[Envelope, list[Attachment]]
+type Step = tuple[datetime, Callable[[Batch], None]]
 
 
 class Plan(Frozen):

@@ -86,7 +86,7 @@ class GeneratedHistory:
         self.certificate = self.settings.tls_certificate.read_bytes()
 
     @classmethod
-    def generate(cls, team: ProcessOrg, plan: Plan) -> "GeneratedHistory":
+    def generate(cls, team: ProcessOrg, plan: Plan) -> GeneratedHistory:
         """Write the history into the team's directory, or finish the history that was begun there."""
         plan_file = team.directory / _PLAN_FILE
         shape = {"days": plan.days, "per_day": plan.per_day, "people": plan.people, "keep": plan.keep_days}

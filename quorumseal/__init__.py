@@ -14,11 +14,11 @@ directory.
 import sys
 from typing import TYPE_CHECKING
 
-if sys.version_info < (3, 11):  # noqa: UP036 - pip checks the version, but a checkout can run without pip
+if sys.version_info < (3, 14):  # noqa: UP036 - pip checks the version, but a checkout can run without pip
     import shlex
 
     script = shlex.quote(__path__[0].rpartition("quorumseal")[0] + "scripts/install")
-    sys.stderr.write(f"Quorumseal needs Python 3.11 or later. To look for it and install, run:\n  {script}\n")
+    sys.stderr.write(f"Quorumseal needs Python 3.14 or later. To look for it and install, run:\n  {script}\n")
     sys.exit(2)
 
 from quorumseal.errors import QuorumsealError

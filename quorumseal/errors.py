@@ -12,9 +12,9 @@ import re
 from collections.abc import Mapping
 from datetime import datetime
 from enum import IntEnum
-from typing import Final, TypeAlias
+from typing import Final
 
-Fact: TypeAlias = str | int | datetime | tuple[str, ...]
+type Fact = str | int | datetime | tuple[str, ...]
 """A named detail of an error, such as a file name or a count."""
 
 MAX_QUOTED_CHARS: Final = 40

@@ -9,7 +9,7 @@ decode signed documents with msgspec, because they need the stricter parser in `
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from functools import cache
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeVar, dataclass_transform
 
 from msgspec import Struct
 from msgspec import field as field
@@ -21,10 +21,11 @@ else:
 
 _T = TypeVar("_T")
 _HIDDEN: Final = "hidden"
-Hidden: TypeAlias = Annotated[_T, _HIDDEN]
+Hidden = Annotated[_T, _HIDDEN]
 """Marks a field that ``repr()`` and ``plain()`` omit, which keeps secrets out of logs and ``--json`` output.
 
-The marker must enclose the whole type, without quotes: write ``Hidden[str | None]``.
+The marker must enclose the whole type, without quotes: write ``Hidden[str | None]``. A ``type``
+statement would conceal the marker, so this alias and those of ``strict_json.objects`` are plain assignments.
 """
 
 
@@ -74,7 +75,7 @@ def format_timestamp(at: datetime) -> str:
     return at.astimezone(UTC).isoformat(timespec="milliseconds").removesuffix("+00:00") + "Z"
 
 
-Plain: TypeAlias = dict[str, "Plain"] | list["Plain"] | str | int | bool | None
+type Plain = dict[str, Plain] | list[Plain] | str | int | bool | None
 """Data that ``json.dumps`` can serialize."""
 
 

@@ -10,10 +10,10 @@ stop() { # SENTENCE COMMAND
     exit 2
 }
 
-is_supported() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }
+is_supported() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null; }
 
 # The pinned libraries have wheels for these versions. A later Python may lack some.
-is_known() { "$1" -c 'import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 16))' 2>/dev/null; }
+is_known() { "$1" -c 'import sys; sys.exit(not (3, 14) <= sys.version_info < (3, 16))' 2>/dev/null; }
 
 find_python() {
     if is_supported "${PYTHON:-}"; then
@@ -22,14 +22,14 @@ find_python() {
     fi
 
     for test in is_known is_supported; do
-        for candidate in python3.11 python3 python3.15 python3.14 python3.13 python3.12 .venv/bin/python; do
+        for candidate in python3.14 python3 python3.15 .venv/bin/python; do
             if "$test" "$candidate"; then
                 echo "$candidate"
                 return
             fi
         done
     done
-    stop "Quorumseal needs Python 3.11 or later, which this command downloads if you run it in $PWD:" "$get_python"
+    stop "Quorumseal needs Python 3.14 or later, which this command downloads if you run it in $PWD:" "$get_python"
 }
 
 # Debian and Ubuntu ship ensurepip in a separate package.

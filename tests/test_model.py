@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import pytest
 
@@ -19,7 +19,7 @@ pytestmark = [
     pytest.mark.skipif(not (shutil.which("spin") and shutil.which("gcc")), reason="for lack of spin and gcc"),
 ]
 
-Search: TypeAlias = Callable[[str], str | None]
+type Search = Callable[[str], str | None]
 
 MODEL: Final = Path(__file__).resolve().parents[1] / "docs/adr/0060-model.pml"
 RULES: Final = "CONFIRM", "GATES", "EVERY", "MARGIN", "WAIT", "HOLDERS", "VERSION", "RECHECK", "NAMES", "SEAL"

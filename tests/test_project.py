@@ -74,13 +74,6 @@ def test_a_subprocess_in_another_directory_imports_this_checkout(tmp_path: Path)
 
 
 @pytest.mark.slow
-def test_no_regular_expression_has_a_possessive_group() -> None:
-    """Python before 3.11.5, such as Debian 12's, matches such a group wrongly. An atomic group works."""
-    possessive_group = re.compile(r"[^\\][)}](?:[*+?]|\{+[\d,]+\}+)\+")  # A brace ends an f-string's part.
-    assert [path for path in files_ending(".py") if possessive_group.search(path.read_text())] == []
-
-
-@pytest.mark.slow
 def test_every_source_file_names_its_license_at_its_top() -> None:
     sources = {path: path.read_text() for path in files_ending(".py", ".go", ".rs")}
     tops = {path: re.sub(r"\A#!.*\n", "", text) for path, text in sources.items() if text}

@@ -12,7 +12,7 @@ jobs:
   ci:
     runs-on: ubuntu-latest
     container:
-      image: python:3.11-bookworm # .ci/run installs Debian 12 packages as root.
+      image: python:3.14-bookworm # .ci/run installs Debian 12 packages as root.
       options: --init # An init process reaps the daemons that the tests have stopped.
     timeout-minutes: 60
     steps:

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        python: ["3.14", "3.15"]
         dependencies: [oldest, newest]
     runs-on: ubuntu-latest
     timeout-minutes: 30

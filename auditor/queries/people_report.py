@@ -3,7 +3,7 @@
 
 from collections.abc import Callable, Collection, Iterator, Set
 from datetime import datetime
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.replay import signed_by
@@ -16,8 +16,7 @@ from quorumseal.statements.policy_settings import EVERYONE, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import day_text
 
-_Item = TypeVar("_Item")
-Span: TypeAlias = tuple[_Item, datetime, datetime | None]
+type Span[T] = tuple[T, datetime, datetime | None]
 """A part of a policy with its start and its end, which is None if that part still applies."""
 
 _HOLDER_LIMIT: Final = "The log does not record which releases this key share holder has signed."
@@ -55,11 +54,11 @@ def list_assignments(audit: AuditContext) -> list[Span[RoleAssignment]]:
     return sorted(list_spans(audit, _assignments_of), key=lambda span: (span[0].name, span[1]))
 
 
-def list_spans(
-    audit: AuditContext, items_of: Callable[[LoggedPolicy], Collection[_Item]]
-) -> Iterator[Span[_Item]]:
+def list_spans[T](
+    audit: AuditContext, items_of: Callable[[LoggedPolicy], Collection[T]]
+) -> Iterator[Span[T]]:
     """Yield each item that a policy lists, once for each unbroken series of policies that list it."""
-    since: dict[_Item, datetime] = {}
+    since: dict[T, datetime] = {}
     for logged in audit.policies():
         items = items_of(logged)
         for item, start in since.items():

@@ -3,11 +3,11 @@
 
 import json
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 
-Edit: TypeAlias = Callable[[bytes], bytes]
+type Edit = Callable[[bytes], bytes]
 
 _ABSENT: Final = object()
 

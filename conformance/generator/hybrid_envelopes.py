@@ -6,7 +6,7 @@ Each case makes as few keys hybrid as possible, because a second signature adds 
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from conformance.generator.edits import Edit, alter, flip_last_bit, put
 from conformance.generator.organization import (
@@ -47,8 +47,8 @@ from tests.harness.documents import (
 )
 from tests.harness.keys import key, second_secret
 
-_Json: TypeAlias = dict[str, Any]
-_Forgery: TypeAlias = Callable[[_Json, str, bytes], _Json]
+type _Json = dict[str, Any]
+type _Forgery = Callable[[_Json, str, bytes], _Json]
 """Takes an honest signature, the label of its key, and the payload, and returns the attacker's signature."""
 
 

@@ -8,7 +8,7 @@ scenario can describe an attack.
 import json
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import Any, Final, Self, TypeAlias
+from typing import Any, Final, Self
 
 from conformance.generator.edits import Edit, alter, unchanged
 from conformance.generator.organization import (
@@ -176,7 +176,7 @@ class Scene(Frozen, eq=False):
 
         return self.edit(STATUS, alter("status", sign))
 
-    def with_recent(self, other: "Scene") -> Self:
+    def with_recent(self, other: Scene) -> Self:
         """Add the last ceremony of ``other`` to the status file's recent ceremonies."""
         entries = [entry.to_json() for entry in other.log.ceremonies[other.asked.digest]]
         return self.sign_status(alter("predicate.recent", lambda known: [*known, {"entries": entries}]))
@@ -191,7 +191,7 @@ class Scene(Frozen, eq=False):
         named = self if "--status" in self.words else self.option("--status", STATUS)
         return named.having({STATUS: data})
 
-    def status_of(self, other: "Scene") -> Self:
+    def status_of(self, other: Scene) -> Self:
         return self.having_status(other.files[STATUS])
 
     def edit(self, name: str, edit: Edit) -> Self:
@@ -207,7 +207,7 @@ class Scene(Frozen, eq=False):
         return replace(self, words=words)
 
 
-Table: TypeAlias = Mapping[tuple[str, str], Mapping[str, Scene]]
+type Table = Mapping[tuple[str, str], Mapping[str, Scene]]
 """Scenes by rule and verdict, then by description. A verdict is an error code or a constant from above."""
 
 

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import grpc
 from google.protobuf.descriptor import MethodDescriptor
@@ -43,8 +43,8 @@ from quorumseal.rpc.errors import ERROR_TRAILER, RETRYABLE_CODES, write_error
 from quorumseal.rpc.protobuf_conversion import SERVICE
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 
-_Context: TypeAlias = "grpc.aio.ServicerContext[Any, Any]"
-_Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
+type _Context = grpc.aio.ServicerContext[Any, Any]
+type _Handler = grpc.RpcMethodHandler[Any, Any]
 
 _CALL_COST = 0.3e-3
 _BYTE_COST = 10e-9
@@ -139,7 +139,7 @@ class CallDispatcher:
         try:
             async with asyncio.timeout(self._limits.call_seconds):
                 await context.write(write_health_response(is_serving=is_serving))
-        except (TimeoutError, grpc.aio.InternalError):
+        except TimeoutError, grpc.aio.InternalError:
             await _abort(context, QuorumsealError("coordinator.busy"))
 
     async def _serve(

@@ -4,7 +4,7 @@
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from coordinator.api.callers import ConcurrencySlot
 from coordinator.writer.writer import Writer
@@ -12,7 +12,7 @@ from quorumseal.errors import require
 from quorumseal.rpc.transport import LogPage
 
 _WATCH_SECONDS: Final = 0.5
-_Waiting: TypeAlias = set[asyncio.Future[None]]
+type _Waiting = set[asyncio.Future[None]]
 
 
 class LogPager:

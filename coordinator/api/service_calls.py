@@ -3,7 +3,7 @@
 
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.keys import PublicKey
@@ -18,7 +18,7 @@ POLL_SECONDS: Final = 2.0
 class ReleaseKeyCalls(Frozen):
     """The functions with which the release key service answers its RPCs. Neither may block for long."""
 
-    poll: Callable[[str, wire.PollSigningTaskRequest], "Future[wire.SigningTask]"]
+    poll: Callable[[str, wire.PollSigningTaskRequest], Future[wire.SigningTask]]
     """Takes the ID of the caller's agent key. The future is canceled when the caller stops waiting."""
     find_status: Callable[[str], ReleaseKeyStatus]
     """Takes a release in the form ``PRODUCT@VERSION``, or an empty string."""
@@ -37,7 +37,7 @@ class AdmittedJob(Frozen):
     """
 
 
-JobAdmission: TypeAlias = Callable[[str, LogState], Awaitable[AdmittedJob]]
+type JobAdmission = Callable[[str, LogState], Awaitable[AdmittedJob]]
 """A function that authenticates a CI job from the untrusted authorization header of its RPC.
 
 The function runs on the event loop that serves all RPCs, so it must not block.

@@ -135,7 +135,7 @@ def _serve_until_stopped(settings: CoordinatorSettings, *, as_json: bool) -> int
     return ExitCode.DONE
 
 
-def _announce(settings: CoordinatorSettings, coordinator: "Coordinator", *, as_json: bool) -> None:
+def _announce(settings: CoordinatorSettings, coordinator: Coordinator, *, as_json: bool) -> None:
     is_serving = coordinator.writer.is_serving
     is_created = coordinator.writer.tip is not None
     notify_systemd("READY=1")

@@ -21,12 +21,12 @@ class Days(Frozen, kw_only=False):
     end: datetime
 
     @classmethod
-    def month_of(cls, at: datetime) -> "Days":
+    def month_of(cls, at: datetime) -> Days:
         """Return the month that contains a time."""
         return cls(add_months(at, 0), add_months(at, 1))
 
     @classmethod
-    def read(cls, since: str, until: str) -> "Days":
+    def read(cls, since: str, until: str) -> Days:
         """Return the days that two quarters, months, or days span. Other texts lead to a "not found" page."""
         require("T" not in since + until, NOT_FOUND)
         try:
@@ -41,7 +41,7 @@ class Days(Frozen, kw_only=False):
         return Period(since=self.start, until=self.end)
 
     @property
-    def quarter(self) -> "Days":
+    def quarter(self) -> Days:
         """The quarter in which these days start."""
         months_into_quarter = (self.start.month - 1) % _QUARTER_MONTHS
         start = add_months(self.start, -months_into_quarter)
@@ -61,7 +61,7 @@ class Days(Frozen, kw_only=False):
             return f"Q{self.start.month // _QUARTER_MONTHS + 1} {self.start.year}"
         return f"{day_text(self.start)} to {day_text(self.end - timedelta(days=1))}"
 
-    def shifted(self, steps: int) -> "Days":
+    def shifted(self, steps: int) -> Days:
         """Return an earlier or later quarter if these days are a quarter, or else such a month."""
         if self == self.quarter:
             return Days.month_of(add_months(self.start, steps * _QUARTER_MONTHS)).quarter

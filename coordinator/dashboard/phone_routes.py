@@ -13,7 +13,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from http import HTTPStatus
-from typing import Annotated, Final, TypeAlias, TypeVar
+from typing import Annotated, Final
 
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
@@ -67,8 +67,7 @@ MAX_BODY_VALUES: Final = 32
 MAX_ENROLLMENT_BYTES: Final = 8 << 10
 """An enrollment names its own keys, so it must be parsed before its signatures can be verified."""
 
-Answer: TypeAlias = dict[str, JsonValue]
-_Body = TypeVar("_Body", bound=JsonObject)
+type Answer = dict[str, JsonValue]
 
 
 class SignedSubmission(JsonObject):
@@ -255,7 +254,7 @@ def take_enrollment(context: ServiceContext, body: bytes) -> Answer:
     return {}
 
 
-def _read_json(body: bytes, kind: type[_Body]) -> _Body:
+def _read_json[T: JsonObject](body: bytes, kind: type[T]) -> T:
     """Parse an unauthenticated request body.
 
     The cost of strict JSON parsing depends on the number of values, far more than on the number of bytes.
@@ -292,7 +291,7 @@ MAX_BODY_BYTES: Final = 1 << 20
 """Enough for the largest possible approval, including its findings and reason, in base64."""
 _TRANSIENT_CODE_PREFIXES: Final = (BUSY, "coordinator.", "storage.", "limit.")
 
-_Handler: TypeAlias = Callable[[Mapping[str, str], bytes], Answer]
+type _Handler = Callable[[Mapping[str, str], bytes], Answer]
 
 
 def routes(context: ServiceContext, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
@@ -334,7 +333,7 @@ def _make_endpoint(
             is_transient = error.code.startswith(_TRANSIENT_CODE_PREFIXES)
             status = HTTPStatus.SERVICE_UNAVAILABLE if is_transient else HTTPStatus.BAD_REQUEST
             return JSONResponse(error.identifiers(), status)
-        except (TimeoutError, ClientDisconnect, asyncio.CancelledError):
+        except TimeoutError, ClientDisconnect, asyncio.CancelledError:
             # These errors are not logged, because anyone could cause them to flood the application log.
             return JSONResponse({"code": BUSY}, HTTPStatus.SERVICE_UNAVAILABLE)
         except Exception:

@@ -5,7 +5,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 from itertools import chain, islice
-from typing import Final, TypeAlias
+from typing import Final
 
 from coordinator.dashboard.periods import Days
 from coordinator.publishing.signing_facts import find_unsigned_releases, read_signing_facts
@@ -21,7 +21,7 @@ from quorumseal.replay.vetoes import vetoes_among
 MAX_RELEASES: Final = 300
 """The maximum number of releases that one query returns."""
 
-_Name: TypeAlias = tuple[str, str]
+type _Name = tuple[str, str]
 
 
 class LogSnapshot:

@@ -4,7 +4,7 @@
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Final
 
 from coordinator.dashboard.cpu_budget import CpuBudget
 from quorumseal.errors import QuorumsealError
@@ -12,7 +12,6 @@ from quorumseal.errors import QuorumsealError
 BUSY: Final = "dashboard.busy"
 MAX_WAITING_PAGES: Final = 32
 MAX_PAGE_SECONDS: Final = 10.0
-_Result = TypeVar("_Result")
 
 
 class RenderPool:
@@ -27,7 +26,7 @@ class RenderPool:
         self._busy = 0
         self._budget = CpuBudget()
 
-    async def run(self, work: Callable[[], _Result]) -> _Result:
+    async def run[T](self, work: Callable[[], T]) -> T:
         """Run a function in a thread. Raise a ``BUSY`` error if the queue is full or the call times out."""
         if self._busy > MAX_WAITING_PAGES:
             raise QuorumsealError(BUSY)
@@ -51,11 +50,11 @@ class RenderPool:
         """Cancel the queued calls, and wait for the running calls to finish."""
         self._pool.shutdown(cancel_futures=True)
 
-    def _run_within_budget(self, work: Callable[[], _Result]) -> _Result:
+    def _run_within_budget[T](self, work: Callable[[], T]) -> T:
         self._budget.wait()
         return work()
 
-    def _finish(self, done: asyncio.Future[_Result]) -> None:
+    def _finish[T](self, done: asyncio.Future[T]) -> None:
         self._busy -= 1
         if not done.cancelled():
             done.exception()  # Otherwise, asyncio would log an unretrieved exception after a timeout.

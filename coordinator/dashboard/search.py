@@ -7,7 +7,7 @@ and says where the next page continues.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.artifacts.digests import find_sha256
 from quorumseal.frozen import Frozen
@@ -21,7 +21,7 @@ MAX_WORDS: Final = 5
 MAX_EXAMINED: Final = 200
 MAX_RESULTS: Final = 50
 
-_Name: TypeAlias = tuple[str, str]
+type _Name = tuple[str, str]
 
 
 class SearchPage(Frozen):

@@ -202,7 +202,7 @@ def _distinct_sources(branches: Sequence[_Branch]) -> list[_Source]:
     return list(by_name.values())
 
 
-def _replay_related(replayer: "_Replayer", names: Sequence[Path], winner: _Branch) -> list[_Branch]:
+def _replay_related(replayer: _Replayer, names: Sequence[Path], winner: _Branch) -> list[_Branch]:
     """Replay sources, and return the branches that have the same first policy as the winner.
 
     An invented organization of the same name must not get to block keys or to mark versions.

@@ -5,7 +5,7 @@ import secrets
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from functools import lru_cache
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final
 
 from coordinator.storage.storage import Transaction
 from quorumseal.frozen import Frozen
@@ -94,9 +94,6 @@ class MembershipSnapshot(Frozen):
     proposals: Mapping[str, StoredProposal]
 
 
-_Item = TypeVar("_Item", bound=MembershipItem)
-
-
 def load_membership(transaction: Transaction) -> MembershipSnapshot:
     """Read all membership data from the key-value store."""
     return MembershipSnapshot(
@@ -124,7 +121,7 @@ def remove(transaction: Transaction, kind: type[MembershipItem], name: str) -> N
     transaction.kv_put(kind.KIND, name, None)
 
 
-def _load(transaction: Transaction, kind: type[_Item]) -> dict[str, _Item]:
+def _load[T: MembershipItem](transaction: Transaction, kind: type[T]) -> dict[str, T]:
     return {name: read_object(data, kind) for name, data in transaction.kv_items(kind.KIND).items()}
 
 

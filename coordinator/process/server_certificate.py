@@ -89,7 +89,7 @@ def read_tls(certificate: Path, key: Path) -> ServerTls:
         # These calls raise an error if a file is malformed, or if the key does not match.
         x509.load_pem_x509_certificates(certificate_pem)
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=lambda: b"")
-    except (OSError, ValueError, FormatError):
+    except OSError, ValueError, FormatError:
         both = f"{shell_quote(str(certificate))} and {shell_quote(str(key))}"
         reason = f"{both} are not a TLS certificate and its matching unencrypted key"
         next_step = "Restore both files from the same backup, or get a new certificate."

@@ -6,24 +6,22 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from coordinator.process.logging_setup import log_fields
 from quorumseal.errors import QuorumsealError, UserFacingError
 
-_Item = TypeVar("_Item")
-_Answer = TypeVar("_Answer")
 _log = logging.getLogger(__name__)
 _PAUSE_SECONDS: Final = 1.0
 _PAUSE_AFTER_BUG_SECONDS: Final = 10.0
 
 
-class BatchQueue(Generic[_Item, _Answer]):
+class BatchQueue[Item, Answer]:
     """A bounded queue whose single consumer processes items in batches and completes a future for each."""
 
     def __init__(self, capacity: int) -> None:
         self._capacity = capacity
-        self._waiting: list[tuple[_Item, Future[_Answer], float]] = []
+        self._waiting: list[tuple[Item, Future[Answer], float]] = []
         self._changed = threading.Condition()
         self.is_closed = False
 
@@ -36,7 +34,7 @@ class BatchQueue(Generic[_Item, _Answer]):
             _, _, queued_at = self._waiting[0]
             return time.monotonic() - queued_at
 
-    def put(self, item: _Item) -> Future[_Answer]:
+    def put(self, item: Item) -> Future[Answer]:
         """Add an item, and return the future for its result. Raise an error if full or closed."""
         with self._changed:
             if self.is_closed:
@@ -45,18 +43,18 @@ class BatchQueue(Generic[_Item, _Answer]):
                 reason = f"the writer's queue is full, with {self._capacity} requests waiting"
                 raise UserFacingError("coordinator.busy", reason, "Try again in a moment.")
 
-            answer: Future[_Answer] = Future()
+            answer: Future[Answer] = Future()
             self._waiting.append((item, answer, time.monotonic()))
             self._changed.notify()
             return answer
 
-    def wait(self, seconds: float) -> list[_Item]:
+    def wait(self, seconds: float) -> list[Item]:
         """Wait up to ``seconds`` for an item. Return all items, oldest first, without removing them."""
         with self._changed:
             self._changed.wait_for(lambda: self._waiting or self.is_closed, seconds)
             return [item for item, _, _ in self._waiting]
 
-    def complete_oldest(self, outcome: _Answer | Exception) -> None:
+    def complete_oldest(self, outcome: Answer | Exception) -> None:
         """Remove the oldest item, and complete its future with a result or an exception."""
         with self._changed:
             _, future, _ = self._waiting.pop(0)

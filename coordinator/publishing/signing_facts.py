@@ -2,7 +2,6 @@
 """Tells ``quorumseal.record.duties`` which signatures of release keys are missing. The log does not say."""
 
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
 
 from coordinator.publishing.export_progress import CURSOR_KEY, ExportCursor, find_export
 from quorumseal.kernel.documents import read_file
@@ -13,7 +12,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_store import LogHistory
 
-_GetValue: TypeAlias = Callable[[str, str], bytes | None]
+type _GetValue = Callable[[str, str], bytes | None]
 
 
 def read_signing_facts(get_value: _GetValue, history: LogHistory, release: str) -> UnloggedFacts:

@@ -27,7 +27,7 @@ MAX_RESTART_SECONDS: Final = 20.0
 class _Mailbox:
     polled_at: float
     acceptance: str = ""
-    poll: "Future[wire.SigningTask]" = field(default_factory=Future)
+    poll: Future[wire.SigningTask] = field(default_factory=Future)
     task: wire.SigningTask | None = None
     """The task that the holder has not answered yet."""
     reply: wire.SigningReply | None = None
@@ -52,7 +52,7 @@ class HolderMailboxes:
         self._reachable_since = self._started_at
         self._mailboxes: dict[str, _Mailbox] = {}
 
-    def poll(self, agent: str, request: wire.PollSigningTaskRequest) -> "Future[wire.SigningTask]":
+    def poll(self, agent: str, request: wire.PollSigningTaskRequest) -> Future[wire.SigningTask]:
         """Take a holder's reply to its last task, and return a future for its next task."""
         with self._changed:
             mailbox = self._mailbox(agent)

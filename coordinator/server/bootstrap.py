@@ -24,7 +24,7 @@ def read_policy_file(path: str) -> str:
     """Return the text of a policy file, or raise an error if it is too large or is not UTF-8."""
     try:
         return read_bytes(path, MAX_POLICY_FILE_BYTES).decode()
-    except (UnicodeDecodeError, FormatError):
+    except UnicodeDecodeError, FormatError:
         raise UserFacingError(
             "usage.file", f"{shell_quote(path)} is not a policy file", "Check the file name."
         ) from None

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from coordinator.log.backup import find_last_backup
 from coordinator.process.threads import Worker
@@ -45,7 +45,7 @@ _WITHDRAWAL_NOTICE: Final = timedelta(days=7)
 _MAX_REVOCATIONS: Final = 100
 
 
-_Gauge: TypeAlias = tuple[str, str, float]
+type _Gauge = tuple[str, str, float]
 """The name, description, and value of a Prometheus gauge."""
 
 

@@ -13,7 +13,7 @@ from argparse import ArgumentParser
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from coordinator.artifacts.service import ArtifactSettings
 from coordinator.process.logging_setup import LoggingFormat
@@ -78,9 +78,6 @@ def find_free_port(listen: str) -> int:
         return int(probe.getsockname()[1])
 
 
-_Loaded = TypeVar("_Loaded")
-
-
 class DataDirectory(Frozen):
     """The data directory: ``--data-dir``, ``$QUORUMSEAL_DATA_DIR``, or ``./quorumseal-coordinator``."""
 
@@ -89,7 +86,7 @@ class DataDirectory(Frozen):
     """Whether the directory came from ``--data-dir``. If so, suggested commands must repeat that option."""
 
     @classmethod
-    def usual(cls) -> "DataDirectory":
+    def usual(cls) -> DataDirectory:
         """Return the data directory that is used when ``--data-dir`` is not given."""
         return cls(path=Path(os.environ.get("QUORUMSEAL_DATA_DIR") or DEFAULT_DIRECTORY), is_named=False)
 
@@ -193,7 +190,7 @@ class CoordinatorSettings(Frozen):
         source = self.source_of(log_key)
         return not source.startswith(SSH_AGENT) and not os.path.lexists(source)
 
-    def _load(self, log_key: str, read: Callable[[str], _Loaded]) -> _Loaded:
+    def _load[T](self, log_key: str, read: Callable[[str], T]) -> T:
         """Read a log key with ``read``, and tell the operator what to do if the key is lost or damaged."""
         next_step = "Restore the key, or correct the log_key setting. If the key is lost, propose a new log:"
         command = "quorumseal coordinator restore FILE status.json --new-log"

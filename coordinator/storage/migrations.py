@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from alembic.operations import Operations
 
 
-_MIGRATIONS: Final[dict[int, Callable[["Operations"], None]]] = {}
+_MIGRATIONS: Final[dict[int, Callable[[Operations], None]]] = {}
 """The migrations, keyed by the version that they upgrade from. None has been needed yet."""
 _OLD_TABLES: Final[dict[int, dict[str, Table]]] = {}
 """For each older version, the tables that differ from the current ones, by name."""

@@ -28,7 +28,7 @@ class Period(JsonObject):
             return False
         return self.until is None or at < self.until
 
-    def contains(self, other: "Period") -> bool:
+    def contains(self, other: Period) -> bool:
         """Return whether another period is entirely within this period."""
         starts_within = self.since is None or (other.since is not None and self.since <= other.since)
         ends_within = self.until is None or (other.until is not None and other.until <= self.until)

@@ -64,7 +64,7 @@ class EmailChannel(Frozen):
         (name,) = message.to
         try:
             mail = _write_email(message, self.sender, self.mailboxes[name], at)
-        except (AttributeError, LookupError, ValueError):  # One odd address must not stop the others' email.
+        except AttributeError, LookupError, ValueError:  # One odd address must not stop the others' email.
             raise AddressError(f"cannot write an email to {name}'s address") from None
 
         try:

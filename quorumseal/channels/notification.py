@@ -47,7 +47,7 @@ class Notification(Frozen, kw_only=True):
 
     A link gives access to findings, so shared channels get none.
     """
-    replaces: "Notification | None" = None
+    replaces: Notification | None = None
     """Another notification about the same event, which is never sent to someone who has received this one."""
 
 

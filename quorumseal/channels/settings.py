@@ -41,7 +41,7 @@ class NotificationSettings(Frozen):
     include_reasons: bool = False
     """Whether the notifications about an open request quote the requester's reason."""
 
-    def with_addresses(self, addresses: Mapping[str, str]) -> "NotificationSettings":
+    def with_addresses(self, addresses: Mapping[str, str]) -> NotificationSettings:
         """Add the coordinator's stored addresses to each mail channel. Its own ``to`` takes precedence."""
         channels = dict(self.channels)
         for name, channel in self.channels.items():

@@ -7,14 +7,12 @@ The table names modules with strings, so that running one command does not impor
 from argparse import ArgumentParser
 from collections.abc import Sequence
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from quorumseal.frozen import Frozen
 
 if TYPE_CHECKING:
     from quorumseal.cli.doctor_results import DoctorChecks
-
-_Options = TypeVar("_Options")
 
 
 class Command(Frozen, kw_only=False):
@@ -31,7 +29,7 @@ class Command(Frozen, kw_only=False):
     success_field: str = "done"
 
 
-class CommandModule(Protocol[_Options]):
+class CommandModule[T](Protocol):
     """The interface of a module that implements a command.
 
     The module can also define ``handle_invalid_arguments(arguments, error)``, which is called instead of
@@ -43,13 +41,13 @@ class CommandModule(Protocol[_Options]):
         """The description that ``--help`` shows. Its lines are shorter than 80 columns."""
 
     @property
-    def Options(self) -> type[_Options]:  # noqa: N802 - a class of the module
+    def Options(self) -> type[T]:  # noqa: N802 - a class of the module
         """The subclass of ``CommandOptions`` that receives the parsed command line."""
 
     def add_arguments(self, parser: ArgumentParser) -> None:
         """Declare the command's arguments, except for ``--json``, which every command has."""
 
-    def run(self, options: _Options) -> int:
+    def run(self, options: T) -> int:
         """Run the command and return its exit code. To fail, raise a ``QuorumsealError``."""
 
 
@@ -185,6 +183,6 @@ def load_command(name: str) -> CommandModule[Any]:
     return import_module(COMMANDS[name].module)
 
 
-def load_doctor_checks(program: str) -> "DoctorChecks":
+def load_doctor_checks(program: str) -> DoctorChecks:
     """Import and return the part of ``doctor`` that examines the ``agent`` or the ``coordinator``."""
     return import_module(_DOCTOR_CHECKS[program])

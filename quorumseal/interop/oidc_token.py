@@ -13,7 +13,7 @@ the request was logged, which can be days before an approver sees it.
 import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from typing import Final, TypeAlias, cast
+from typing import Final, cast
 
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 from jwt import InvalidSignatureError, PyJWK, PyJWS, PyJWTError
@@ -37,7 +37,7 @@ _MAX_CLAIM_CHARS: Final = 300
 _TOKEN: Final = re.compile(rb"([\w-]{1,2000})\.([\w-]{1,12000})\.([\w-]{342,683})")
 """Limits the size of a token's three parts. The signature must come from a key of 2,048 to 4,096 bits."""
 _JWS: Final = PyJWS(options={"verify_signature": True, "enforce_minimum_key_length": True})
-IssuerKeys: TypeAlias = Mapping[str, RSAPublicKey]
+type IssuerKeys = Mapping[str, RSAPublicKey]
 """An issuer's public keys, indexed by key ID (``kid``)."""
 
 
@@ -138,7 +138,7 @@ def open_token(
         account_id = claims.text(names.account)
         commit = claims.text("sha")
         audience = claims.text("aud")
-    except (FormatError, PyJWTError, ValueError):
+    except FormatError, PyJWTError, ValueError:
         raise _error("form", f"This is not a valid job token from {job.host}") from None
 
     if not audience.startswith(f"quorumseal:{organization}:"):
@@ -161,7 +161,7 @@ def describe_refused_claims(token: str, cause: str) -> tuple[str, ...]:
     """
     try:
         claims = FieldReader(read_json(base64url_decode(token.split(".")[1])))
-    except (FormatError, IndexError, ValueError):
+    except FormatError, IndexError, ValueError:
         return ()
 
     refused = set[str]()

@@ -7,7 +7,7 @@ document has exactly one digest.
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from datetime import timedelta
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.proofs.strict_json.fields import FieldReader
@@ -65,11 +65,8 @@ Standard tools such as cosign look only at a statement's subjects. No file has t
 cannot mistake a request or a rejection for the approval of a file.
 """
 
-_Document = TypeVar("_Document", bound=Document)
-_Predicate = TypeVar("_Predicate", bound=Predicate)
 
-
-def read_file(data: bytes, kind: type[_Document], *, allow_noncanonical: bool = False) -> _Document:
+def read_file[T: Document](data: bytes, kind: type[T], *, allow_noncanonical: bool = False) -> T:
     """Parse a file of the given type. This does not verify any signatures in the file.
 
     The file must be in canonical JSON unless ``allow_noncanonical`` is true.
@@ -94,7 +91,7 @@ def write_file(document: Document) -> bytes:
     return canonical_json({"_type": document.TYPE, **document.to_json()})
 
 
-def read_payload(payload: bytes, kind: type[_Predicate]) -> _Predicate:
+def read_payload[T: Predicate](payload: bytes, kind: type[T]) -> T:
     """Parse a signed document whose subjects must be ``NOTHING``.
 
     This does not verify a signature. Authenticate the payload by its signature or digest before trusting it.
@@ -102,7 +99,7 @@ def read_payload(payload: bytes, kind: type[_Predicate]) -> _Predicate:
     return read_payload_about(payload, {kind: NOTHING})
 
 
-def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Sequence[Subject]]) -> _Predicate:
+def read_payload_about[T: Predicate](payload: bytes, subjects: Mapping[type[T], Sequence[Subject]]) -> T:
     """Parse a signed document that may be of several types, without verifying a signature.
 
     Args:

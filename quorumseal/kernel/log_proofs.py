@@ -6,7 +6,7 @@ The verification uses only inclusion proofs and cosigned checkpoints.
 
 from collections.abc import Iterable, Sequence, Set
 from datetime import datetime
-from typing import Annotated, Final, NamedTuple, TypeAlias
+from typing import Annotated, Final, NamedTuple
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.entries import Entry
@@ -30,7 +30,7 @@ class InclusionProof(JsonObject):
     checkpoint: Utf8
 
 
-Proofs: TypeAlias = Annotated[tuple[InclusionProof, ...], Bounds(1, MAX_PROOFS)]
+Proofs = Annotated[tuple[InclusionProof, ...], Bounds(1, MAX_PROOFS)]
 """An entry can have several proofs, because witnesses sync at different times and cosign different trees."""
 
 

@@ -6,7 +6,7 @@ whether a quorum is reached never depends on the order of the approvals.
 """
 
 from collections.abc import Mapping, Sequence, Set
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject, Name
 
@@ -22,7 +22,7 @@ class RoleRequirement(JsonObject):
     checks: frozenset[Name]
 
 
-Quorum: TypeAlias = Annotated[tuple[RoleRequirement, ...], Bounds(1, MAX_ROLES_PER_QUORUM)]
+Quorum = Annotated[tuple[RoleRequirement, ...], Bounds(1, MAX_ROLES_PER_QUORUM)]
 
 
 def count_seats(quorum: Sequence[RoleRequirement]) -> int:

@@ -76,7 +76,7 @@ class VerifiedStatus(Frozen):
     is_post_quantum: bool = False
     """Whether the status would verify if only hybrid keys counted (specification rule V8)."""
 
-    def follows(self, other: "VerifiedStatus") -> bool:
+    def follows(self, other: VerifiedStatus) -> bool:
         """Return whether this status has the same policy as ``other``, or a successor of that policy.
 
         The roots are compared too, because a retired root could copy a newer policy's history into its own.

@@ -6,7 +6,7 @@ The result says whose approvals count, in which roles, and who is missing.
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Set
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.frozen import Frozen
@@ -23,7 +23,7 @@ MAX_SEATS_IN_SMALL_QUORUM: Final = 2
 _EXTRA_APPROVER: Final = "a newcomer"
 """A hypothetical extra approver. The name contains a space, so it cannot collide with a real signer."""
 
-_Roles: TypeAlias = Mapping[str, Set[str]]
+type _Roles = Mapping[str, Set[str]]
 """Sets of roles, keyed by signer name."""
 
 

@@ -67,7 +67,7 @@ class OutcomeSource(Frozen):
     """
 
     @classmethod
-    def of(cls, outcomes: tuple[Outcome, ...]) -> "OutcomeSource":
+    def of(cls, outcomes: tuple[Outcome, ...]) -> OutcomeSource:
         """Return the source for a list that is in memory."""
         ranks = {head: count for count, head in enumerate(heads_of(outcomes))}
         return cls(load=lambda: outcomes, rank=lambda head: ranks.get(head, 0))

@@ -65,7 +65,7 @@ def _read_credentials(file: Path, name: str) -> RegistryCredentials | None:
         user, colon, password = b64decode(entry.get("auth", "")).decode().partition(":")
     except FileNotFoundError:
         return None
-    except (OSError, ValueError, AttributeError, TypeError):
+    except OSError, ValueError, AttributeError, TypeError:
         reason = f"a registry credentials file is unreadable or malformed: {file}"
         raise ImageError("image.login", reason, "Repair or remove the file, and log in again.") from None
 
@@ -92,7 +92,7 @@ def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
         output: dict[str, Any] = json.loads(result.stdout)
         user = str(output["Username"])
         secret = str(output["Secret"])
-    except (OSError, ValueError, LookupError, TypeError, subprocess.TimeoutExpired):
+    except OSError, ValueError, LookupError, TypeError, subprocess.TimeoutExpired:
         reason = f"the credential helper {program} did not return credentials for {name}"
         next_step = "Check that the helper runs, or remove it from your credentials file and log in again."
         raise ImageError("image.login", reason, next_step) from None

@@ -76,7 +76,7 @@ def read_json(data: bytes) -> Any:
 
     try:
         return json.loads(data.decode(), object_pairs_hook=read_pairs)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         refuse_image("one of its JSON documents is damaged")
 
 
@@ -93,7 +93,7 @@ def check_unicode(data: bytes) -> None:
     """Refuse a JSON document that has an unpaired surrogate. Go reads all of those as the same character."""
     try:
         json.dumps(read_json(data), ensure_ascii=False).encode()
-    except (UnicodeError, RecursionError):
+    except UnicodeError, RecursionError:
         refuse_image("one of its JSON documents is damaged")
 
 
@@ -189,7 +189,7 @@ def read_blob_descriptor(value: Any) -> Descriptor:
 def _is_embedded_copy(text: Any, digest: str) -> bool:
     try:
         data = b64decode(text, validate=True)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return False
     return digest_of(data) == digest
 

@@ -17,7 +17,7 @@ from base64 import b64encode
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from urllib.parse import quote, urlencode, urljoin
 
 from quorumseal.frozen import Frozen, replace
@@ -76,7 +76,7 @@ MAX_LIST_BYTES: Final = 16 << 20
 A list repeats each referrer's annotations, and JSON escaping can make them six times as long. Someone with
 push access can therefore exceed the limit with one referrer, which makes reading the list an error.
 """
-_Send: TypeAlias = Callable[[HttpUrl, Mapping[str, str]], HttpResponse]
+type _Send = Callable[[HttpUrl, Mapping[str, str]], HttpResponse]
 
 
 class FetchedManifest(Frozen):
@@ -463,7 +463,7 @@ class Repository:
         """Return the untrusted code and message of a response's first error, or else an empty string."""
         try:
             error = objects_in(read_object(read_json(response.body)), "errors")[0]
-        except (ImageError, IndexError):
+        except ImageError, IndexError:
             return ""
         parts = (error.get("code"), error.get("message"))
         return ": ".join(part for part in parts if isinstance(part, str))

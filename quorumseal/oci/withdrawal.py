@@ -20,7 +20,7 @@ nothing lists. No withdrawal can prevent that.
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any, TypeAlias
+from typing import Any
 
 from quorumseal.errors import UserFacingError
 from quorumseal.oci.attachment_record import AttachmentRecord
@@ -30,7 +30,7 @@ from quorumseal.oci.referrers import annotations_of
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.oci.tagged_lists import Entry, FallbackIndex, SignatureList, TaggedList, descriptor_of
 
-Marker: TypeAlias = Mapping[str, str]
+type Marker = Mapping[str, str]
 
 
 def remove_marked(repository: Repository, image: str, marker: Marker, record: AttachmentRecord) -> None:
@@ -180,7 +180,7 @@ def _contains_marker(manifest: FetchedManifest | None, marker: Marker) -> bool:
     fields = list[tuple[str, Any]]()
     try:
         json.loads(manifest.data, object_pairs_hook=fields.extend)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         reason = f"The manifest {manifest.digest} is unreadable, and may contain the release's proofs"
         raise ImageError("image.malformed", reason, "Delete it with the registry's own tools.") from None
     return all(field in fields for field in marker.items())

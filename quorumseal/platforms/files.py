@@ -116,7 +116,7 @@ def _find_foreign_entry(path: str, *, is_directory: bool, links_left: int) -> st
     )  # An ACL entry on Linux also sets the group's bit.
     try:
         status = os.lstat(path)  # A second look could find another file, so this one decides everything.
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return parent if is_shared else None
     except OSError:  # Even root cannot look into another user's FUSE mount.
         return path

@@ -176,7 +176,7 @@ def _enter_sandbox(memory_bytes: int, cpu_seconds: int) -> bool:
             _, hard_limit = resource.getrlimit(limit)
             lowest = value if hard_limit == resource.RLIM_INFINITY else min(value, hard_limit)
             resource.setrlimit(limit, (lowest, lowest))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             has_limits = False  # macOS rejects some limits. The parent watches time and memory.
 
     _install_seccomp_filter()

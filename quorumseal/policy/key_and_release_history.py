@@ -21,7 +21,7 @@ Without the second kind, a signer who was offline or has a new laptop would inva
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from datetime import datetime, timedelta
 from functools import cached_property
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Outcome, heads_of
@@ -41,11 +41,11 @@ from quorumseal.replay.policy_lookup import (
 )
 from quorumseal.statements.policy_settings import agent_keys_of
 
-StoredBefore: TypeAlias = Callable[[datetime], int]
+type StoredBefore = Callable[[datetime], int]
 """A function that returns how many entries the signer's own replica had stored before a given time."""
 _COSIGNATURE_PRECISION: Final = timedelta(seconds=1)
 """A cosignature's time is rounded down to a whole second."""
-Owners: TypeAlias = Mapping[str, tuple[str, Key]]
+type Owners = Mapping[str, tuple[str, Key]]
 """Maps the ID of a key that a policy has listed to the name of its owner and the key itself."""
 UNKNOWN_OWNER: Final = "an unknown owner"
 """The placeholder for the owner of a key that no policy has ever listed."""

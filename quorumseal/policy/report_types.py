@@ -9,12 +9,11 @@ Facts can contain untrusted text, which the templates escape.
 
 from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
-from typing import TypeAlias
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
 
-PolicyFact: TypeAlias = str | int | datetime | timedelta | Frozen | Collection["PolicyFact"] | None
+type PolicyFact = str | int | datetime | timedelta | Frozen | Collection[PolicyFact] | None
 """A name, a number, a time, a part of a policy such as a ``Key`` or ``Rule``, or a collection of these."""
 
 

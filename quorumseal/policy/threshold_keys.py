@@ -32,7 +32,7 @@ class ProductTerms(Frozen):
     exempts_sboms: bool = False
 
     @classmethod
-    def of(cls, policy: Policy, product: str) -> "ProductTerms":
+    def of(cls, policy: Policy, product: str) -> ProductTerms:
         targets = (target for target in targets_in(policy) if target.product == product)
         images = frozenset((target.staging, str(target.location)) for target in targets if target.staging)
         source = require_settings(policy).source_of(product)

@@ -32,7 +32,7 @@ class HolderReason(StrEnum):
     REFUSED = "refused"
 
     @classmethod
-    def read(cls, text: str) -> "HolderReason":
+    def read(cls, text: str) -> HolderReason:
         """Parse an untrusted reason. A reason that only a later version knows counts as a refusal."""
         return cls(text) if text in set(cls) else cls.REFUSED
 

@@ -35,7 +35,7 @@ class KeyKind(Frozen):
     """Whether the key also signs with ML-DSA-44."""
 
     @classmethod
-    def of(cls, key: Key) -> "KeyKind":
+    def of(cls, key: Key) -> KeyKind:
         """Return the kind of a key that has made a valid signature, and whose scheme is therefore known."""
         if key.is_passkey:
             key_type = "passkey"

@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from subprocess import PIPE, Popen, TimeoutExpired
 from tempfile import TemporaryFile
-from typing import Final, TypeVar
+from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
@@ -67,9 +67,6 @@ class PolicyUpdateAnswer(Document):
     receipt: Envelope
 
 
-_Reply = TypeVar("_Reply", bound=Document)
-
-
 def read_commands(settings_file: Path) -> dict[str, Sequence[str]]:
     """Return the configured signing commands, by product name or under the default name ``command``.
 
@@ -101,7 +98,7 @@ def send_policy(command: Sequence[str], update: PolicyUpdate) -> Envelope:
     return _exchange(command, update, PolicyUpdateAnswer).receipt
 
 
-def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) -> _Reply:
+def _exchange[T: Document](command: Sequence[str], message: Document, reply: type[T]) -> T:
     try:
         exit_code, stdout, stderr = _run(command, write_file(message))
     except OSError as error:

@@ -148,7 +148,7 @@ class CosignatureTracker(JsonObject):
         own_positions = (cosigned.status for cosigned in self.ahead if cosigned.witness == witness)
         return position is not None and position > max(own_positions, default=self.witnessed_status)
 
-    def with_commit(self, position: int, ceremony: Ceremony, at: datetime) -> "CosignatureTracker":
+    def with_commit(self, position: int, ceremony: Ceremony, at: datetime) -> CosignatureTracker:
         """Start tracking a new commit entry, and drop the commits whose time has run out."""
         request = ceremony.request
         policy = ceremony.policy
@@ -163,12 +163,12 @@ class CosignatureTracker(JsonObject):
         unexpired = tuple(tracked for tracked in (*self.commits, commit) if at < tracked.until)
         return replace(self, commits=unexpired)
 
-    def with_status(self, position: int, at: datetime) -> "CosignatureTracker":
+    def with_status(self, position: int, at: datetime) -> CosignatureTracker:
         """Record a new status entry, and drop the commits whose time has run out."""
         commits = tuple(commit for commit in self.commits if at < commit.until)
         return replace(self, commits=commits, last_status=position, last_status_at=at)
 
-    def with_log(self, old: LogConfig, new: LogConfig) -> "CosignatureTracker":
+    def with_log(self, old: LogConfig, new: LogConfig) -> CosignatureTracker:
         """Apply a policy change.
 
         A bundle is verified against the policy of its request, so a waiting commit can now get cosignatures
@@ -182,7 +182,7 @@ class CosignatureTracker(JsonObject):
         possible = tuple(commit for commit in commits if len(commit.witnesses) >= commit.missing)
         return CosignatureTracker(commits=possible, proving=self.proving)
 
-    def with_commits_seen(self, witness: str, requests: frozenset[str]) -> "CosignatureTracker":
+    def with_commits_seen(self, witness: str, requests: frozenset[str]) -> CosignatureTracker:
         """Record that a witness has cosigned the commits of the requests with the given digests."""
         waiting = []
         for commit in self.commits:
@@ -192,7 +192,7 @@ class CosignatureTracker(JsonObject):
                 waiting.append(commit)
         return replace(self, commits=tuple(waiting))
 
-    def with_status_seen(self, cosigned: CosignedStatus, threshold: int) -> "CosignatureTracker":
+    def with_status_seen(self, cosigned: CosignedStatus, threshold: int) -> CosignatureTracker:
         """Record a cosignature on a status entry, and advance ``witnessed_status`` if there are enough."""
         others = (other for other in self.ahead if other.witness != cosigned.witness)
         ahead = (*others, cosigned)

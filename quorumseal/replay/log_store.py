@@ -30,7 +30,7 @@ class StoredEntry:
         self._read = read
 
     @classmethod
-    def of(cls, position: int, entry: Entry) -> "StoredEntry":
+    def of(cls, position: int, entry: Entry) -> StoredEntry:
         """Wrap an entry that is already parsed."""
         stored = cls(position, entry.data)
         stored.entry = entry

@@ -35,7 +35,7 @@ class LoggedPolicy(Frozen):
     signed: SignedPolicy
 
     @classmethod
-    def of(cls, stored: StoredEntry) -> "LoggedPolicy":
+    def of(cls, stored: StoredEntry) -> LoggedPolicy:
         """Read the policy in a stored policy entry, without parsing the outcomes that it inherited."""
         start, end = locate_inherited(stored.data)
         return cls(stored=stored, signed=_read_signed(stored.data[:start] + stored.data[end:]))

@@ -11,7 +11,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import cached_property
-from typing import Final, TypeVar
+from typing import Final
 
 from google.protobuf.message import DecodeError, Message
 
@@ -63,8 +63,6 @@ MAX_FRONTIER_HASHES: Final = 64
 MAX_PROPOSALS: Final = 256
 MAX_PLACES: Final = 16
 MAX_RECEIPTS: Final = 1000
-
-_Response = TypeVar("_Response", bound=Message)
 
 
 class GrpcTransport:
@@ -233,13 +231,13 @@ class GrpcTransport:
     def close(self) -> None:
         self._channels.close()
 
-    def _call(
+    def _call[T: Message](
         self,
         request: Message,
-        kind: type[_Response],
+        kind: type[T],
         seconds: float = CALL_SECONDS,
         channels: ChannelPool | None = None,
-    ) -> _Response:
+    ) -> T:
         channels = channels or self._channels
         method = type(request).__name__.removesuffix("Request")
         data = request.SerializeToString()
@@ -362,12 +360,12 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
             ):
                 der = wrapped.getpeercert(binary_form=True) or b""
                 return ssl.DER_cert_to_PEM_cert(der).encode()
-        except (ssl.SSLEOFError, ConnectionResetError, BrokenPipeError):
+        except ssl.SSLEOFError, ConnectionResetError, BrokenPipeError:
             # During a flood, the coordinator drops connections that have not authenticated.
             time.sleep(random.uniform(0.1, 0.5))  # noqa: S311 - retry jitter is not security-sensitive
         except socket.gaierror:
             raise
-        except (OSError, ValueError):
+        except OSError, ValueError:
             break
     return None
 
@@ -377,5 +375,5 @@ def _parsing_response() -> Iterator[None]:
     """Report a malformed response as ``coordinator.response``, without quoting its untrusted content."""
     try:
         yield
-    except (DecodeError, FormatError):
+    except DecodeError, FormatError:
         raise QuorumsealError("coordinator.response") from None

@@ -1,17 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the JSON objects that RPCs carry. This module does not need the optional protobuf library."""
 
-from typing import TypeVar
-
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.parser_and_writer import read_json
 
-_Object = TypeVar("_Object", bound=JsonObject)
 
-
-def read_object(data: bytes, kind: type[_Object]) -> _Object:
+def read_object[T: JsonObject](data: bytes, kind: type[T]) -> T:
     """Parse JSON as an instance of ``kind``, rejecting any unknown field."""
     fields = FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES))
     parsed = kind.read(fields)

@@ -3,7 +3,7 @@
 
 from collections.abc import Sequence
 from datetime import timedelta
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quorumseal.errors import FormatError
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature
@@ -13,8 +13,6 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 SERVICE: Final = "quorumseal_api.v1.CoordinatorService"
 MAX_WAIT_SECONDS: Final = 60
 MAX_DIGESTS_PER_CALL: Final = 64
-
-_Item = TypeVar("_Item")
 
 
 def write_envelope(envelope: Envelope) -> wire.Envelope:
@@ -46,7 +44,7 @@ def write_duration(seconds: float) -> Any:
     return timedelta(seconds=seconds)
 
 
-def at_most(count: int, items: Sequence[_Item]) -> tuple[_Item, ...]:
+def at_most[T](count: int, items: Sequence[T]) -> tuple[T, ...]:
     """Return the items as a tuple, or raise ``FormatError`` if there are more than ``count``.
 
     Call this before processing a repeated field, because one message can contain millions of empty items.

@@ -12,7 +12,7 @@ it would know nothing about revocations or key blocks.
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from io import BufferedReader
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.errors import FormatError, ProofError, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
@@ -61,7 +61,7 @@ class SplitViewProof(JsonObject):
     """The leaf hashes of the larger tree's remaining entries."""
 
 
-Item: TypeAlias = LogPage | Attachment | Proposal | SignedItem | CosignedCheckpoint | SplitViewProof
+type Item = LogPage | Attachment | Proposal | SignedItem | CosignedCheckpoint | SplitViewProof
 _KINDS: Final[dict[str, type[LogPage | Attachment | Proposal | CosignedCheckpoint | SplitViewProof]]] = {
     "page": LogPage,
     "attachment": Attachment,
@@ -118,7 +118,7 @@ def read_transfer_file(path: str) -> Iterator[Item]:
                 fields = FieldReader(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
                 item = _read_item(fields)
                 fields.require_all_read()
-            except (QuorumsealError, ValueError):
+            except QuorumsealError, ValueError:
                 raise _damaged(path) from None
             yield item
 

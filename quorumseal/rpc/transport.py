@@ -11,7 +11,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import inf
-from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 from quorumseal.frozen import Frozen, field
 from quorumseal.proofs.log.merkle import HASH_SIZE
@@ -44,7 +44,7 @@ def split_hashes(data: bytes) -> tuple[bytes, ...]:
 _JOINED: Final = text_format(
     lambda text: split_hashes(decode_base64(text)), lambda hashes: encode_base64(b"".join(hashes))
 )
-Hashes: TypeAlias = Annotated[tuple[bytes, ...], _JOINED]
+Hashes = Annotated[tuple[bytes, ...], _JOINED]
 
 
 class LogPage(JsonObject, kw_only=True):
@@ -193,7 +193,7 @@ class Transport(LogSource, Protocol):
     def enroll(self, enrollment: Envelope) -> None:
         """Submit the public keys of a new signer, or the replacement keys of an existing signer."""
 
-    def poll_signing_task(self, request: "wire.PollSigningTaskRequest") -> "wire.SigningTask":
+    def poll_signing_task(self, request: wire.PollSigningTaskRequest) -> wire.SigningTask:
         """Send a holder's reply, and wait briefly for its next task. If none comes, the ID is empty."""
 
     def get_release_key_status(self, release: str = "") -> ReleaseKeyStatus:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from functools import cache, partial
 from itertools import islice
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
@@ -34,7 +34,7 @@ from quorumseal.statements.size_limits import payload_bytes
 MAX_RECENT_BYTES: Final = 2 << 20
 """The size limit for unwitnessed ceremonies in a status file. It is lower if the file is nearly full."""
 
-Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
+type Prover = Callable[[int, int, int], Sequence[bytes]]
 """Returns a Merkle inclusion proof, given the position of a log's first entry, an index, and a tree size."""
 
 

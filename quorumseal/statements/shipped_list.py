@@ -10,7 +10,7 @@ import json
 import re
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.errors import FormatError
 
@@ -28,9 +28,9 @@ class Label(StrEnum):
     """The item is a known incident. It must be removed or, on npm, deprecated, even if it was approved."""
 
 
-ItemKey: TypeAlias = tuple[str, str, str]
+type ItemKey = tuple[str, str, str]
 """The location, name, and fingerprint of an item, which contain only printable ASCII characters."""
-ShippedList: TypeAlias = Mapping[ItemKey, Label]
+type ShippedList = Mapping[ItemKey, Label]
 
 
 def read_shipped(data: bytes) -> dict[ItemKey, Label]:

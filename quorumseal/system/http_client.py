@@ -24,7 +24,7 @@ from http import HTTPStatus
 from http.client import HTTPConnection, HTTPResponse
 from math import inf
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 from urllib.parse import unquote, urljoin, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
@@ -41,7 +41,7 @@ _MAX_LOOKUP_SECONDS_BEHIND_PROXY: Final = 2.0
 _FETCH_HEADERS: Final = {"User-Agent": "quorumseal", "Accept-Encoding": "identity"}
 
 
-RequestBody: TypeAlias = bytes | memoryview | None
+type RequestBody = bytes | memoryview | None
 
 
 class HttpRequestError(Exception):
@@ -269,7 +269,7 @@ def fetch(url: str, *, max_bytes: int, seconds: float, same_origin: str | None =
         return _join_chunks(chunks, max_bytes)
 
 
-def fetch_chunks(url: str, *, seconds: float, same_origin: str | None = None) -> Generator[bytes, None, None]:
+def fetch_chunks(url: str, *, seconds: float, same_origin: str | None = None) -> Generator[bytes]:
     """Download a URL, following redirects, and yield the body in chunks.
 
     Args:

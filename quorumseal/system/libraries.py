@@ -26,8 +26,6 @@ AIR_GAPPED_LIBRARIES: Final = {
     "jinja2": "jinja2",
     "tomlkit": "tomlkit",
 }
-if sys.version_info < (3, 14):
-    AIR_GAPPED_LIBRARIES["backports.zstd"] = "backports.zstd"
 AGENT_LIBRARIES: Final = {
     **AIR_GAPPED_LIBRARIES,
     "google.protobuf": "protobuf",

@@ -5,7 +5,7 @@ import logging
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from quorumseal.errors import UserFacingError
 from quorumseal.record.awaited_holders import WAITING
@@ -26,9 +26,6 @@ class ErrorReporter(Protocol):
         Returns:
             Whether the recorded error changed, so that callers can avoid logging an error repeatedly.
         """
-
-
-_Context = TypeVar("_Context", bound=ErrorReporter)
 
 
 @contextmanager
@@ -70,9 +67,9 @@ def _explain_failure(subject: str, error: Exception) -> tuple[str, str, str]:
     return f"{subject} has failed", "See the application log for details.", ""
 
 
-def start_services(
-    services: Mapping[str, Callable[[_Context, threading.Event], None]],
-    context: _Context,
+def start_services[T: ErrorReporter](
+    services: Mapping[str, Callable[[T, threading.Event], None]],
+    context: T,
     stop: threading.Event,
 ) -> list[threading.Thread]:
     """Start one daemon thread for each named service, and return the threads.

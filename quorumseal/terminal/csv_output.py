@@ -4,12 +4,12 @@
 import re
 from collections.abc import Iterable
 from datetime import datetime
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.frozen import format_timestamp
 from quorumseal.terminal.untrusted_text import visible
 
-Cell: TypeAlias = str | int | datetime | tuple[str, ...] | None
+type Cell = str | int | datetime | tuple[str, ...] | None
 
 _BEFORE_FORMULA: Final = re.compile(r"(?:\A|(?<=[;,]))(?=[\s'\"]*[=+\-@|%])")
 """Matches wherever a formula could start, including after a separator.

@@ -112,7 +112,7 @@ def _peek_at_request(path: str) -> bytes:
     """Return a bundle's request payload, or empty bytes if it is invalid, so that the search can continue."""
     try:
         return read_request_payload(read_bytes(path, MAX_DOCUMENT_BYTES))
-    except (QuorumsealError, ValueError):
+    except QuorumsealError, ValueError:
         return b""
 
 

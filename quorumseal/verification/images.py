@@ -8,7 +8,7 @@ case covers that matching.
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import replace
@@ -43,7 +43,7 @@ _BUNDLE_IS_GONE: Final = (
     'After a cleanup of the registry, an approver of the release can restore it with "quorumseal publish".',
 )
 
-_ApprovedImage: TypeAlias = tuple[RequestedImage, ImageReference]
+type _ApprovedImage = tuple[RequestedImage, ImageReference]
 
 
 def verify_image_reference(address: str, context: TrustContext, options: VerifyOptions) -> VerificationResult:
@@ -148,7 +148,7 @@ def _may_list(bundle: bytes, digest: str) -> bool:
     """Return false for the bundle of other images, whose errors would be mistaken for this image's."""
     try:
         request = read_payload(read_request_payload(bundle), Request)
-    except (QuorumsealError, ValueError):
+    except QuorumsealError, ValueError:
         return True  # The kernel says what is wrong with it.
     return digest in map(digest_text, request.artifacts)
 

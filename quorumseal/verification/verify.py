@@ -9,7 +9,6 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from typing import TypeAlias
 
 from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.errors import ExitCode, UserFacingError, exit_code_of
@@ -21,7 +20,7 @@ from quorumseal.verification.result import VerificationResult, Verified, VerifyO
 from quorumseal.verification.trust_context import TrustContext, add_adjacent_status, load_trust_context
 from quorumseal.verification.trust_location import note_trust_location
 
-AnyPath: TypeAlias = str | os.PathLike[str]
+type AnyPath = str | os.PathLike[str]
 
 
 def verify(

@@ -71,7 +71,7 @@ def run_worker(
             )
             output.seek(0)
             response = output.read(max_bytes + 1)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         raise QuorumsealError("service.failed") from None
 
     require(len(response) <= max_bytes, "service.failed")

@@ -119,7 +119,7 @@ class InspectionResult(JsonObject):
     """The checks that the inspector decides and that failed. A signer cannot override them with --check."""
 
     @classmethod
-    def unanswered(cls, message: str) -> "InspectionResult":
+    def unanswered(cls, message: str) -> InspectionResult:
         """Return the result for an inspector that did not respond: a critical finding and failed checks.
 
         This is the worst result that the inspector could have returned, so an attacker gains nothing by

@@ -23,7 +23,7 @@ class Location(Frozen):
     url: str
 
     @classmethod
-    def parse(cls, text: str) -> "Location":
+    def parse(cls, text: str) -> Location:
         package, _, url = text.partition(" ")
         kind, _, name = package.partition(":")
         return cls(text=text, kind=kind, name=name, url=url)

@@ -74,7 +74,7 @@ def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
             url=str(dist["tarball"]),
             metadata=json.dumps(hashes),
         )
-    except (AttributeError, LookupError, TypeError, ValueError):  # One version must not hide the others.
+    except AttributeError, LookupError, TypeError, ValueError:  # One version must not hide the others.
         problem = "its metadata cannot be read"
         return Item(name=version, fingerprint=fingerprint_of(manifest), version=version, problem=problem)
 

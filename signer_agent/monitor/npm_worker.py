@@ -122,7 +122,7 @@ def _read_expected_forms(tarball: bytes) -> list[Mapping[str, object]]:
 def _describe_difference(served: Mapping[str, str], tarball: bytes) -> str:
     try:
         forms = _read_expected_forms(tarball)
-    except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
+    except tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError:
         return "its package.json cannot be read"
 
     fields_by_form = []

@@ -95,5 +95,5 @@ def load_shipped(context: AgentContext, state: LogState) -> ShippedList | None:
             data = draft.read_bytes()
             draft.replace(path)
         return read_shipped(data)
-    except (QuorumsealError, OSError):
+    except QuorumsealError, OSError:
         return None

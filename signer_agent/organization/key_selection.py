@@ -57,7 +57,7 @@ class KeyOptions(Frozen):
     no_passphrase: bool = False
 
     @classmethod
-    def of(cls, options: KeySelectionOptions) -> "KeyOptions":
+    def of(cls, options: KeySelectionOptions) -> KeyOptions:
         return cls(
             source=resolve_source(options.key, Path.cwd()) if options.key else options.key,
             is_new=options.new_key,

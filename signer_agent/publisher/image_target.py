@@ -21,7 +21,7 @@ from datetime import UTC, datetime
 from mmap import mmap
 from pathlib import Path
 from tempfile import TemporaryFile
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.ceremony import Ceremony
@@ -62,7 +62,7 @@ REFUSED: Final = 65
 _SIMPLE: Final = "application/vnd.dev.cosign.simplesigning.v1+json"
 _SIGNATURE: Final = "dev.cosignproject.cosign/signature"
 _CONTENT: Final = {"dev.sigstore.bundle.content": "dsse-envelope"}
-Connect: TypeAlias = Callable[[str, bool], Repository]
+type Connect = Callable[[str, bool], Repository]
 """Returns a client for the repository with this address. The flag says whether the client may write."""
 
 

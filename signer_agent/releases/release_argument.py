@@ -39,7 +39,7 @@ class ReleaseId(NamedTuple):
     version: str
 
     @classmethod
-    def of(cls, request: Request) -> "ReleaseId":
+    def of(cls, request: Request) -> ReleaseId:
         """Return the product and version that a request is for."""
         return cls(request.product, request.version)
 

@@ -132,6 +132,6 @@ def _has_seen_receipts(agent: Agent, policy: Policy) -> bool:
     """Return whether this computer has seen all signing hosts confirm a policy or one of its successors."""
     try:
         confirmed = agent.home.confirmed_policy_file.read_text(encoding="ascii")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return confirmed in agent.state.policy.lineage and confirmed not in policy.history

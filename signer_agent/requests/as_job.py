@@ -129,7 +129,7 @@ def _fetch_github_token(audience: str) -> str:
         return FieldReader(read_json(response.body)).text("value")
     except KeyError:
         raise _no_token("the CI provider did not supply one") from None
-    except (HttpRequestError, FormatError, ValueError):
+    except HttpRequestError, FormatError, ValueError:
         raise _no_token("the CI provider did not return one") from None
 
 

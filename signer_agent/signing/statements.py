@@ -10,7 +10,7 @@ import unicodedata
 from argparse import ArgumentTypeError
 from collections.abc import Collection, Sequence
 from datetime import UTC, datetime
-from typing import Final, TypeVar
+from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.frozen import replace
@@ -27,8 +27,6 @@ from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent
-
-_Statement = TypeVar("_Statement", bound=Statement)
 
 _CHARACTER_NAMES: Final = {"\r": "part of a Windows line ending", "\ufe0f": "part of an emoji"}
 
@@ -87,7 +85,7 @@ def _check_demo_flag(agent: Agent, draft: Statement) -> None:
         require(is_demo(first_policy) == is_demo(agent.state.policy), "policy.demo_changed")
 
 
-def with_digest(draft: _Statement, *, about: Request | None = None) -> _Statement:
+def with_digest[T: Statement](draft: T, *, about: Request | None = None) -> T:
     """Serialize a draft and parse it again, which validates the draft and sets its digest."""
     subjects = _subjects_of(draft, about)
     return read_payload_about(write_payload(draft, subjects), {type(draft): subjects})

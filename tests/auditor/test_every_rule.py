@@ -6,7 +6,7 @@ the kernel have no rows, because the audit cannot replay an entry without them.
 """
 
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import pytest
 
@@ -45,10 +45,9 @@ TABLE: Final[tuple[Row, ...]] = (
     *endings.ROWS,
     *server.ROWS,
 )
-_Row = TypeVar("_Row", bound=Row)
 
 
-def rows_of(kind: type[_Row]) -> list[Any]:
+def rows_of[T: Row](kind: type[T]) -> list[Any]:
     return [pytest.param(row, id=row.rule) for row in TABLE if isinstance(row, kind)]
 
 

@@ -4,8 +4,6 @@
 mypy checks the modules against the protocols. The assertions check that no module is left out.
 """
 
-from typing import TypeVar
-
 import auditor.check_command
 import auditor.export_command
 import auditor.query_command
@@ -62,10 +60,8 @@ import signer_agent.team.roles_command
 from quorumseal.cli.command_table import COMMANDS, CommandModule, load_command, load_doctor_checks
 from quorumseal.cli.doctor_results import DoctorChecks
 
-_Options = TypeVar("_Options")
 
-
-def command(module: CommandModule[_Options]) -> object:
+def command[T](module: CommandModule[T]) -> object:
     """Have mypy check that the module's ``run`` function accepts the module's own ``Options`` class."""
     return module
 

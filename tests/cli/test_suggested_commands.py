@@ -108,7 +108,7 @@ def can_work(arguments: str, *, is_complete: bool) -> bool:
     if rest and first.strip() in ("", *GROUPS):
         return True  # The program also inserts the command's name.
     choices = product(VALUES, repeat=len(rest))
-    filled = (first + "".join(map(str.__add__, values, rest)) for values in choices)
+    filled = (first + "".join(map(str.__add__, values, rest, strict=False)) for values in choices)
     return any(find_refusal(command, is_complete=is_complete) is None for command in filled)
 
 

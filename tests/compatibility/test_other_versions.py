@@ -82,11 +82,11 @@ def test_an_agent_that_is_too_old_for_the_coordinator_is_told_to_upgrade(
 
 
 def test_an_unsupported_python_version_exits_with_installation_advice() -> None:
-    program = "import sys; sys.version_info = (3, 10); import quorumseal"
+    program = "import sys; sys.version_info = (3, 13); import quorumseal"
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     sentence, command = ended.stderr.splitlines()
     assert ended.returncode == 2
-    assert "needs Python 3.11 or later" in sentence
+    assert "needs Python 3.14 or later" in sentence
     assert Path(shlex.split(command)[0]).samefile(Path(__file__).parents[2] / "scripts/install")
 
 

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime, timedelta
 from http.client import HTTPConnection
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import pytest
 from cryptography import x509
@@ -144,7 +144,7 @@ def site(team: ProcessOrg, request: pytest.FixtureRequest) -> Iterator[AlertHarn
         yield created
 
 
-Fault: TypeAlias = Callable[[AlertHarness], Iterator[str]]
+type Fault = Callable[[AlertHarness], Iterator[str]]
 FAULTS: Final[dict[Fault, set[str]]] = {}
 
 

@@ -4,11 +4,11 @@
 import re
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
 from tests.differential.json_mutations import change_text
 
-_Respelling: TypeAlias = tuple[bytes, bytes | Callable[[re.Match[bytes]], bytes]]
+type _Respelling = tuple[bytes, bytes | Callable[[re.Match[bytes]], bytes]]
 """A pattern, and what replaces one of its matches."""
 
 _MEMBER: Final = rb'"\w+":(?:"[^"]*"|\w+)'

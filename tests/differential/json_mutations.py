@@ -5,15 +5,15 @@ import re
 from collections.abc import Callable, Iterator
 from datetime import datetime, timedelta
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from quorumseal.proofs.strict_json.values import format_timestamp
 from tests.harness.documents import DAY, MINUTE
 
-Json: TypeAlias = dict[str, Any]
-Meddler: TypeAlias = Callable[[str, Any], Any]
+type Json = dict[str, Any]
+type Meddler = Callable[[str, Any], Any]
 """Is shown each part with the name of its place, and returns what to write instead."""
-_Path: TypeAlias = tuple[str | int, ...]
+type _Path = tuple[str | int, ...]
 
 _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")
 _INSTANT: Final = re.compile(r"202[0-9]-[01][0-9]-[0-3][0-9]T[0-9:.]{12}Z")

@@ -7,7 +7,7 @@ from functools import cache, lru_cache
 from hashlib import sha256, sha512
 from itertools import count
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 from nacl.bindings import crypto_core_ed25519_add as add_points
@@ -22,7 +22,6 @@ from tests.differential.second_keys import SecondKey
 from tests.harness.authenticators import PAGE
 from tests.harness.keys import key, secret
 
-_T = TypeVar("_T")
 _P = 2**255 - 19
 _L = 2**252 + 27742317777372353535851937790883648493
 _N: Final = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
@@ -115,7 +114,7 @@ class _OddKey:
             others = ("", "ssh", "ssh:x", "ssh: ", "ssh:\n", "ssh:\xe9", "ssh:" + "x" * 64, "ssh:" + "x" * 65)
             self._application = self._pick("application", "ssh:", *others)
 
-    def _pick(self, aspect: str, usual: _T, *odd: _T) -> _T:
+    def _pick[T](self, aspect: str, usual: T, *odd: T) -> T:
         return self._chance.choice(odd) if aspect == self._aspect else usual
 
     def listing(self) -> Json:

@@ -8,7 +8,7 @@ A list of names, roles, or key labels is passed as one space-separated string. W
 import hashlib
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import NOTHING, Predicate, Sha256, Subject, write_payload
@@ -29,8 +29,6 @@ HOUR = timedelta(hours=1)
 DAY = timedelta(days=1)
 ARTIFACT = "widget.tar.gz"
 GOOD = b"good\n"
-
-_Predicate = TypeVar("_Predicate", bound=Predicate)
 
 
 def names(text: str) -> frozenset[str]:
@@ -94,7 +92,7 @@ def subject(name: str = ARTIFACT, content: bytes = GOOD) -> Subject:
     return Subject(name=name, digest=Sha256(sha256=hashlib.sha256(content).digest()))
 
 
-def with_digest(draft: _Predicate) -> _Predicate:
+def with_digest[T: Predicate](draft: T) -> T:
     """Return a copy of the document whose ``digest`` matches its current content."""
     return replace(draft, digest=digest_of(write_payload(draft)))
 
@@ -113,13 +111,11 @@ class PolicyFixture(Frozen):
     signed: SignedPolicy
 
     @classmethod
-    def create_first(cls, root: Root, policy: Policy, by: str) -> "PolicyFixture":
+    def create_first(cls, root: Root, policy: Policy, by: str) -> PolicyFixture:
         """Return an organization's first root and policy, both signed by the keys in ``by``."""
         return cls._of(with_digest(root), (sign(root, by),), policy, by)
 
-    def next(
-        self, by: str, *, root: Root | None = None, root_by: str = "", **changes: Any
-    ) -> "PolicyFixture":
+    def next(self, by: str, *, root: Root | None = None, root_by: str = "", **changes: Any) -> PolicyFixture:
         """Return the next policy, signed by the keys in ``by``.
 
         If ``root`` is given, it becomes the next root of trust, signed by ``root_by`` or, by default, ``by``.
@@ -131,7 +127,7 @@ class PolicyFixture(Frozen):
         return self._of(root, (*self.signed.roots, sign(root, root_by or by)), policy, by)
 
     @classmethod
-    def _of(cls, root: Root, roots: tuple[Envelope, ...], draft: Policy, by: str) -> "PolicyFixture":
+    def _of(cls, root: Root, roots: tuple[Envelope, ...], draft: Policy, by: str) -> PolicyFixture:
         policy = with_digest(replace(draft, root=root.digest))
         return cls(root=root, policy=policy, signed=SignedPolicy(roots=roots, policy=sign(policy, by)))
 

@@ -73,7 +73,7 @@ class Consumer:
         done = self.run(_SETUP, self.approved)
         assert done.returncode == 0, done.stdout
 
-    def run(self, command: str, offer: Offer) -> "subprocess.CompletedProcess[str]":
+    def run(self, command: str, offer: Offer) -> subprocess.CompletedProcess[str]:
         """Run a command in the directory of an offer, with variables that describe the offer."""
         environment = {
             **dict.fromkeys(("HOME", "OWN"), str(self.home)),
@@ -202,7 +202,7 @@ def _run_target(offer: Offer, version: str, option: str = "") -> None:
 
 def run_shell(
     command: str, directory: Path | None = None, environment: Mapping[str, str] | None = None
-) -> "subprocess.CompletedProcess[str]":
+) -> subprocess.CompletedProcess[str]:
     """Run a command with this virtual environment's programs. The result's ``stdout`` has all the output."""
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     return subprocess.run(

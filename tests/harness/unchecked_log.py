@@ -37,7 +37,7 @@ class UncheckedLog:
         self._cosigned: list[tuple[int, bytes]] = []
         self.adopt(governance, at, inherited)
 
-    def fork(self) -> "UncheckedLog":
+    def fork(self) -> UncheckedLog:
         """Return an independent copy of the log, which can then diverge from the original."""
         other = copy(self)
         other.entries = [*self.entries]

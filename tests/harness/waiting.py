@@ -8,21 +8,19 @@ no deadline of their own, such as reading from a pipe, are ended by the test's t
 import threading
 import time
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 MAX_WAIT_SECONDS: Final = 300
 """This is long enough for a heavily loaded computer, because tests must not depend on its speed."""
 
-_Found = TypeVar("_Found")
 
-
-def eventually(
-    find: Callable[[], _Found | None],
+def eventually[T](
+    find: Callable[[], T | None],
     description: str = "the condition",
     *,
     seconds: float = MAX_WAIT_SECONDS,
     pause: float = 0.01,
-) -> _Found:
+) -> T:
     """Call ``find`` every ``pause`` seconds until it returns a true value, and return that value.
 
     Raises:

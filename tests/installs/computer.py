@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A new user's computer, which has Debian's Python, a source archive of Quorumseal, and no Git."""
+"""A new user's computer, which has Python, a source archive of Quorumseal, and no Git."""
 
 import os
 import pwd
@@ -61,6 +61,15 @@ class NewComputer:
         return ended.stdout
 
 
+def _add_python(computer: NewComputer) -> None:
+    """Give a computer the newest supported Python and pipx. The tests' own Python may be private to root."""
+    prefix = computer.programs.with_name("python")
+    create = ["micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge", "--prefix", str(prefix)]
+    subprocess.run([*create, "python=3.15", "pip", "pipx"], check=True)
+    for name in ("python3", "pipx"):
+        (computer.programs / name).symlink_to(prefix / "bin" / name)
+
+
 @contextmanager
 def open_new_computer() -> Iterator[NewComputer]:
     """Yield a computer with the files of the last commit, and empty caches."""
@@ -76,6 +85,7 @@ def open_new_computer() -> Iterator[NewComputer]:
 
         computer.programs.mkdir()
         for program in Path("/usr/bin").iterdir():
-            if program.name not in ("git", "uv"):
+            if program.name not in ("git", "uv") and not program.name.startswith(("python", "pip")):
                 (computer.programs / program.name).symlink_to(program)
+        _add_python(computer)
         yield computer

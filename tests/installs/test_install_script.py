@@ -160,9 +160,9 @@ def write_python(directory: Path, name: str, minor: int) -> None:
 @pytest.mark.parametrize(
     ("versions", "chosen"),
     [
-        ({"python3": 10, "python3.15": 15}, "python3.15"),
-        ({"python3": 16, "python3.12": 12}, "python3.12"),
-        ({"python3": 13, "python3.15": 15}, "python3"),
+        ({"python3": 13, "python3.15": 15}, "python3.15"),
+        ({"python3": 16, "python3.14": 14}, "python3.14"),
+        ({"python3": 14, "python3.15": 15}, "python3"),
         ({"python3": 16}, "python3"),
     ],
 )

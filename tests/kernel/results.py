@@ -6,7 +6,7 @@ The tests in this directory take no fixtures, because ``scripts/mutate`` calls t
 
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 import pytest
 
@@ -22,11 +22,8 @@ SKEW: Final = timedelta(minutes=5)
 FOREIGN: Final = "sha256:" + "f" * 64
 """A digest that does not match any document in the tests."""
 
-_Arguments = ParamSpec("_Arguments")
-_Object = TypeVar("_Object", bound=JsonObject)
 
-
-def answer(step: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs) -> str:
+def answer[**P](step: Callable[P, object], *args: P.args, **named: P.kwargs) -> str:
     try:
         step(*args, **named)
     except QuorumsealError as error:
@@ -34,14 +31,12 @@ def answer(step: Callable[_Arguments, object], *args: _Arguments.args, **named: 
     return OK
 
 
-def error_of(
-    step: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs
-) -> dict[str, Fact]:
+def error_of[**P](step: Callable[P, object], *args: P.args, **named: P.kwargs) -> dict[str, Fact]:
     with pytest.raises(QuorumsealError) as caught:
         step(*args, **named)
     return {"code": caught.value.code, **caught.value.facts}
 
 
-def reread(draft: _Object) -> _Object:
+def reread[T: JsonObject](draft: T) -> T:
     """Serialize a draft and parse it again. Only parsing runs the validation."""
     return type(draft).read(FieldReader(draft.to_json()))

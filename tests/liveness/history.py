@@ -4,7 +4,7 @@
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
@@ -23,7 +23,6 @@ from tests.harness.liveness_org import (
 )
 from tests.liveness.oracle import Oracle
 
-_Item = TypeVar("_Item")
 _LENGTH: Final = 18
 _FIRST_SEED_WITH_ALL_EVENTS: Final = 300
 """Lower seeds keep their witnesses and seats, so fewer policy changes interrupt their releases."""
@@ -88,7 +87,7 @@ class History:
         self.org.cosign_checkpoint()
         self._play_event(History.deliver)
 
-    def _play_event(self, event: Callable[["History"], str]) -> None:
+    def _play_event(self, event: Callable[[History], str]) -> None:
         self.org.wait(MINUTE)
         self._trace.append(event(self))
         self.events.append(event.__name__)
@@ -399,7 +398,7 @@ class History:
 
     # Random choices
 
-    def _pick(self, items: Iterable[_Item]) -> _Item:
+    def _pick[T](self, items: Iterable[T]) -> T:
         choices = list(items)
         if not choices:
             raise _NotPossibleError

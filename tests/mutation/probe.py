@@ -8,7 +8,7 @@ test starts or forks. Their names do not start with QUORUMSEAL, because the test
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 DELETED_CHECK: Final = "MUTATION_DELETED_CHECK"
 """The name of the one check that is deleted. It is empty while tests run against the unchanged code."""
@@ -17,7 +17,6 @@ TRACE_FILE: Final = "MUTATION_TRACE_FILE"
 REPORTING_CHECKS: Final = ("check_split_view_proofs",)
 """Functions that record a violation and never raise. Every call counts as a possible refusal."""
 
-_Value = TypeVar("_Value")
 _traced: set[tuple[str, str]] = set()
 
 
@@ -47,7 +46,7 @@ def condition(check: str, value: object, refuses_if: bool) -> object:
     return value
 
 
-def validate(check: str, validator: Callable[[_Value], _Value], value: _Value) -> _Value:
+def validate[T](check: str, validator: Callable[[T], T], value: T) -> T:
     """Call a check that returns its argument, such as ``check_name``."""
     if is_deleted(check):
         return value

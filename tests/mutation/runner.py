@@ -72,7 +72,7 @@ def run_tests(module: Path) -> MutantResult:
             try:
                 for arguments in _parametrized_arguments(test):
                     test(**arguments)
-            except (AssertionError, QuorumsealError, pytest.fail.Exception):
+            except AssertionError, QuorumsealError, pytest.fail.Exception:
                 return MutantResult.KILLED
             except Exception:
                 return MutantResult.CRASHED

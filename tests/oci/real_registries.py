@@ -29,7 +29,7 @@ def real_registry(directory: Path) -> Iterator[str]:
         process.wait(_PATIENCE)
 
 
-def _wait_for(host: str, process: "subprocess.Popen[bytes]", log: Path) -> None:
+def _wait_for(host: str, process: subprocess.Popen[bytes], log: Path) -> None:
     def is_serving() -> bool:
         assert process.poll() is None, log.read_text()
         try:

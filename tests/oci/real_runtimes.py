@@ -6,7 +6,6 @@ function raises ``CalledProcessError`` if the runtime cannot unpack the image. O
 including the runtime that gives up root before it unpacks an image.
 """
 
-import ctypes
 import hashlib
 import json
 import os
@@ -261,7 +260,7 @@ def _read_tree_of_process(process_id: str, root: str) -> Tree:
 
 def _enter_namespace(path: str) -> None:
     with Path(path).open("rb") as namespace:
-        assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0  # Python 3.11 lacks os.setns.
+        os.setns(namespace)
 
 
 def _print_tree_of_process(process_id: str, root: str) -> None:

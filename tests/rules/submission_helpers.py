@@ -2,7 +2,7 @@
 """Helpers that submit statements, and check that errors are predictable and leave the log unchanged."""
 
 from collections.abc import Callable
-from typing import Any, ParamSpec
+from typing import Any
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
@@ -18,12 +18,8 @@ from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg
 from tests.harness.keys import key
 from tests.kernel.results import OK, answer
 
-_Arguments = ParamSpec("_Arguments")
 
-
-def attempt(
-    org: InMemoryOrg, act: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs
-) -> str:
+def attempt[**P](org: InMemoryOrg, act: Callable[P, object], *args: P.args, **named: P.kwargs) -> str:
     size = len(org.store.entries)
     code = answer(act, *args, **named)
     assert code == OK or len(org.store.entries) == size

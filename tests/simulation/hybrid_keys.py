@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence, Set
 from datetime import datetime
 from enum import StrEnum
 from functools import cache
-from typing import Any, Final, Self, TypeVar, cast
+from typing import Any, Final, Self, cast
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import read_file, write_file
@@ -35,8 +35,6 @@ from tests.simulation.oracle.signatures import Algorithm
 _OWN_KEY: Final = "forger"
 _HEADER_BYTES: Final = 12
 """A cosignature begins with a hint of four bytes and a time of eight bytes."""
-
-_Item = TypeVar("_Item")
 
 
 class KeyMix(StrEnum):
@@ -100,7 +98,7 @@ class Forger(Frozen):
     victims: frozenset[str] = frozenset()
     """The labels of the keys that it impersonates."""
 
-    def impersonating(self, labels: Iterable[str]) -> "Forger":
+    def impersonating(self, labels: Iterable[str]) -> Forger:
         return replace(self, victims=frozenset(labels))
 
     def sign(self, label: str, message: bytes, colleagues: Sequence[Signature]) -> Signature:
@@ -147,7 +145,7 @@ class Forger(Frozen):
         first, last = self._in_order(victim, other)
         return "".join(signature_line(name, blob) for blob in (first[0], *last[1:]) if blob)
 
-    def _in_order(self, broken: _Item, substitute: _Item) -> tuple[_Item, _Item]:
+    def _in_order[T](self, broken: T, substitute: T) -> tuple[T, T]:
         """Return the source of the classical half, and then the source of the ML-DSA half."""
         return (broken, substitute) if self.algorithm is Algorithm.CLASSICAL else (substitute, broken)
 

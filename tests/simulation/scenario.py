@@ -4,9 +4,6 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from random import Random
-from typing import TypeVar
-
-_Item = TypeVar("_Item")
 
 
 class RandomScenario(Random):
@@ -28,11 +25,11 @@ class RandomScenario(Random):
     def chance(self, probability: float) -> bool:
         return self.random() < probability
 
-    def in_turn(self, items: Sequence[_Item]) -> _Item:
+    def in_turn[T](self, items: Sequence[T]) -> T:
         """Choose by the seed, so that a short run of consecutive seeds still covers every item."""
         return items[self.number % len(items)]
 
-    def some(self, items: Sequence[_Item], probability: float = 0.5) -> list[_Item]:
+    def some[T](self, items: Sequence[T], probability: float = 0.5) -> list[T]:
         return [item for item in items if self.chance(probability)]
 
 

@@ -4,7 +4,7 @@
 from collections.abc import Iterator
 from dataclasses import replace as replace_fact
 from datetime import datetime
-from typing import Final, TypeVar
+from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.policy import Root
@@ -19,8 +19,6 @@ SIGNERS: Final = (*PERSONS, *MACHINES)
 ROLES: Final = ("engineering", "security", "release")
 CHECKS: Final = ("scan", "rebuild")
 ROOT_SEATS: Final = 2
-
-_Facts = TypeVar("_Facts", ModelPolicy, ModelRequest, ModelDecision)
 
 
 class RandomCeremony(Frozen):
@@ -79,7 +77,7 @@ def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_ra
 
 
 def _change_one_fact(story: RandomScenario, case: RandomCeremony) -> RandomCeremony:
-    def mix(facts: _Facts, other: _Facts, fields: str) -> _Facts:
+    def mix[T: (ModelPolicy, ModelRequest, ModelDecision)](facts: T, other: T, fields: str) -> T:
         field = story.choice(fields.split())
         return replace_fact(facts, **{field: getattr(other, field)})
 

@@ -24,9 +24,6 @@ def package_names(requirements: list[str | dict[str, str]]) -> set[str]:
             names |= package_names(GROUPS[requirement["include-group"]])
         else:
             names.add(re.split("[>;]", requirement)[0])
-
-    if sys.version_info >= (3, 14):
-        names.discard("backports.zstd")
     return names
 
 

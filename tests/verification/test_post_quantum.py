@@ -28,7 +28,9 @@ def hybrid(downloads: ConsumerDir) -> ConsumerDir:
     labels = [*HYBRID.split(), "frank"]
     roles = ("engineering", "engineering", "security", "release", "release")
     root = replace(ROOT, signers=tuple(signer(label, "root") for label in labels))
-    policy = replace(FIRST.policy, signers=tuple(map(signer, labels, roles)), log=log("alice/hybrid"))
+    policy = replace(
+        FIRST.policy, signers=tuple(map(signer, labels, roles, strict=False)), log=log("alice/hybrid")
+    )
     policy = replace(policy, signers=(*policy.signers, signer("rita/hybrid", "managers")))
     downloads.acme = ExampleOrg(PolicyFixture.create_first(root, policy, HYBRID))
     downloads.bundle = downloads.acme.release(HYBRID, by="rita/hybrid")

@@ -5,7 +5,7 @@
   stage: build
   rules:
     - if: $CI_COMMIT_TAG =~ /^__REGEX__./
-  image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
+  image: python:3.14-bookworm@sha256:7ee7e4d4fb42c3ad45b8fdc473b64ec69c3cf6e80ae5d52f6fa55f77fac29027
   variables:
     IMAGE: __STAGING__:build-$CI_PIPELINE_ID
 

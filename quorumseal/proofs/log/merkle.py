@@ -11,7 +11,7 @@ the stored nodes that a computation needs, so that a single database query can f
 
 from collections.abc import Callable, Iterable, Sequence
 from hashlib import sha256
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from quorumseal.errors import ProofError
 from quorumseal.frozen import Frozen
@@ -40,7 +40,7 @@ class Node(NamedTuple):
     hash: bytes
 
 
-NodeSource: TypeAlias = Callable[[int, int], bytes]
+type NodeSource = Callable[[int, int], bytes]
 """A function that returns the stored hash for a given level and index."""
 
 
@@ -112,7 +112,7 @@ class Frontier(Frozen, kw_only=False):
             return EMPTY_ROOT
         return _fold_hashes(self.nodes)
 
-    def extend(self, leaves: Iterable[bytes]) -> tuple["Frontier", list[Node]]:
+    def extend(self, leaves: Iterable[bytes]) -> tuple[Frontier, list[Node]]:
         """Append leaf hashes, and return the new frontier and the newly completed nodes, including leaves."""
         size = self.size
         edge = list(self.nodes)

@@ -2,7 +2,7 @@
 """Strict encoders and decoders for base64, PEM, the SSH wire format, and DER-encoded ECDSA signatures."""
 
 import base64
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.objects import text_format
@@ -111,4 +111,4 @@ def _read_base64(text: str) -> bytes:
         raise FormatError(str(reason)) from None
 
 
-Base64: TypeAlias = Annotated[bytes, text_format(_read_base64, encode_base64)]
+Base64 = Annotated[bytes, text_format(_read_base64, encode_base64)]

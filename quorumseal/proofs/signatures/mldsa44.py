@@ -24,7 +24,7 @@ def verify(raw: bytes, signature: bytes, message: bytes) -> None:
 
     try:
         _load_verifier(raw)(signature, message)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         raise BadSignatureError("the ML-DSA signature is invalid for this key and message") from None
 
 
@@ -52,5 +52,5 @@ def _requiring_support() -> Iterator[None]:
 
     try:
         yield
-    except (ImportError, UnsupportedAlgorithm):
+    except ImportError, UnsupportedAlgorithm:
         raise UnsupportedLibraryError("The installed cryptography package does not support ML-DSA") from None

@@ -55,7 +55,7 @@ def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
 
 
 @cache
-def _ecdsa_for_verifying() -> "ECDSA":
+def _ecdsa_for_verifying() -> ECDSA:
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.hashes import SHA256
 
@@ -87,7 +87,7 @@ def public_of(secret: bytes) -> bytes:
     return bytes([_UNCOMPRESSED]) + numbers.x.to_bytes(32, "big") + numbers.y.to_bytes(32, "big")
 
 
-def _private_key(secret: bytes) -> "EllipticCurvePrivateKey":
+def _private_key(secret: bytes) -> EllipticCurvePrivateKey:
     from cryptography.hazmat.primitives.asymmetric import ec
 
     number = int.from_bytes(secret, "big")

@@ -4,12 +4,11 @@
 import json
 import re
 from enum import StrEnum
-from typing import Final, TypeVar
+from typing import Final
 
 from quorumseal.errors import FormatError, quoted
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, JsonValue
 
-_Choice = TypeVar("_Choice", bound=StrEnum)
 _PLAIN_NAME: Final = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")
 
 
@@ -67,7 +66,7 @@ class FieldReader:
         if self.value(name) != expected:
             raise self.invalid_field(name, quoted(expected))
 
-    def choice(self, name: str, choices: type[_Choice]) -> _Choice:
+    def choice[T: StrEnum](self, name: str, choices: type[T]) -> T:
         text = self.text(name)
         try:
             return choices(text)
@@ -89,14 +88,14 @@ class FieldReader:
             raise self.invalid_field(name, "true or false")
         return value
 
-    def object(self, name: str) -> "FieldReader":
+    def object(self, name: str) -> FieldReader:
         """Return a reader for a nested object. This reader's ``require_all_read`` also covers that object."""
         return self._child(self.value(name), name)
 
-    def objects(self, name: str) -> "list[FieldReader]":
+    def objects(self, name: str) -> list[FieldReader]:
         return [self._child(item, name, index) for index, item in enumerate(self.values(name))]
 
-    def object_at(self, name: str, index: int) -> "FieldReader":
+    def object_at(self, name: str, index: int) -> FieldReader:
         """Return a reader for one object in a list. The caller must validate the other items."""
         return self._child(self.values(name)[index], name, index)
 
@@ -139,7 +138,7 @@ class FieldReader:
         """Return an error for a field that fails the caller's own check, given what was expected."""
         return _invalid_field(self.path(name), expected, self._values.get(name))
 
-    def _child(self, value: JsonValue, name: str, index: int | None = None) -> "FieldReader":
+    def _child(self, value: JsonValue, name: str, index: int | None = None) -> FieldReader:
         if not isinstance(value, dict):
             raise _invalid_field(_with_index(self.path(name), index), "an object", value)
 

@@ -20,7 +20,7 @@ from enum import StrEnum
 from functools import cache
 from itertools import pairwise
 from types import NoneType
-from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Final, Self, TypeVar, get_args, get_origin
 
 from quorumseal.errors import FormatError
 from quorumseal.frozen import Frozen, field_annotations, format_timestamp
@@ -101,20 +101,20 @@ def _read_any_object(fields: FieldReader, name: str) -> dict[str, JsonValue]:
 _T = TypeVar("_T")
 _INLINE = "inline"
 _NOT_IN_JSON = "elsewhere"
-Inline: TypeAlias = Annotated[_T, _INLINE]
+Inline = Annotated[_T, _INLINE]
 """Marks a nested object whose fields are written directly into its parent object."""
-NotInJson: TypeAlias = Annotated[_T, _NOT_IN_JSON]
+NotInJson = Annotated[_T, _NOT_IN_JSON]
 """Marks an attribute that is not a JSON field. The caller of ``read`` passes in its value."""
 
-Name: TypeAlias = Annotated[str, text_format(values.check_name)]
-Digest: TypeAlias = Annotated[str, text_format(values.check_digest)]
-Origin: TypeAlias = Annotated[str, text_format(values.check_log_origin)]
-ProductVersion: TypeAlias = Annotated[str, text_format(values.check_version)]
-ArtifactName: TypeAlias = Annotated[str, text_format(values.check_artifact_name)]
-Address: TypeAlias = Annotated[str, text_format(values.check_address)]
-Hash: TypeAlias = Annotated[bytes, text_format(values.read_hash, bytes.hex)]
-Utf8: TypeAlias = Annotated[bytes, text_format(str.encode, bytes.decode)]
-AnyObject: TypeAlias = Annotated[dict[str, JsonValue], FieldFormat(_read_any_object)]
+Name = Annotated[str, text_format(values.check_name)]
+Digest = Annotated[str, text_format(values.check_digest)]
+Origin = Annotated[str, text_format(values.check_log_origin)]
+ProductVersion = Annotated[str, text_format(values.check_version)]
+ArtifactName = Annotated[str, text_format(values.check_artifact_name)]
+Address = Annotated[str, text_format(values.check_address)]
+Hash = Annotated[bytes, text_format(values.read_hash, bytes.hex)]
+Utf8 = Annotated[bytes, text_format(str.encode, bytes.decode)]
+AnyObject = Annotated[dict[str, JsonValue], FieldFormat(_read_any_object)]
 
 
 class FieldSpec(Frozen, kw_only=False):
@@ -125,7 +125,7 @@ class FieldSpec(Frozen, kw_only=False):
     """The JSON field name. For a duration, it ends in ``_seconds``."""
     field_format: FieldFormat
     optional: bool
-    inline: type["JsonObject"] | None
+    inline: type[JsonObject] | None
 
 
 class JsonObject(Frozen):

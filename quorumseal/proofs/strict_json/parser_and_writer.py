@@ -10,13 +10,13 @@ import json
 from collections import Counter
 from collections.abc import Callable
 from itertools import accumulate
-from typing import Final, NoReturn, TypeAlias
+from typing import Final, NoReturn
 
 from msgspec.json import Encoder
 
 from quorumseal.errors import FormatError, quoted
 
-JsonValue: TypeAlias = dict[str, "JsonValue"] | list["JsonValue"] | str | int | bool | None
+type JsonValue = dict[str, JsonValue] | list[JsonValue] | str | int | bool | None
 
 DEFAULT_MAX_BYTES: Final = 1 << 20
 MAX_DEPTH: Final = 32

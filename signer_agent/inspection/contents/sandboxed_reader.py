@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from io import BytesIO
 from math import ceil
-from typing import Final, TypeAlias
+from typing import Final
 
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import open_regular_file
@@ -35,7 +35,7 @@ UNFINISHED: Final = observe(
     Severity.CRITICAL, "not-compared", "The changes are unknown: the comparison ran out of time or memory"
 )
 
-_Extract: TypeAlias = Callable[[int, FileSelection, float], None]
+type _Extract = Callable[[int, FileSelection, float], None]
 """Offers the files behind a descriptor to a selection, within a number of seconds."""
 
 

@@ -31,7 +31,7 @@ def compare_split_texts(old: bytes, new: bytes, *, until: float) -> Hunks:
     try:
         before = _split(list_lines(old), until)
         after = _split(list_lines(new), until)
-    except (ValueError, TypeError, OverflowError, RecursionError):
+    except ValueError, TypeError, OverflowError, RecursionError:
         return ()
     return compare_pieces(before, after, until=until)
 

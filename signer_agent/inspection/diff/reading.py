@@ -2,7 +2,7 @@
 """Reads the contents of a package's files for the diff, in batches that limit the use of memory."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from quorumseal.frozen import Frozen
 from signer_agent.inspection.contents.sandboxed_reader import read_contents, read_layer_contents
@@ -10,7 +10,6 @@ from signer_agent.inspection.inventory import ContainedFile, Inventory
 
 MAX_BATCH_BYTES: Final = 24 << 20
 """How much is read in one pass over a package. The result has to fit in the answer of a sandboxed process."""
-_Item = TypeVar("_Item")
 
 
 class Package(Frozen, kw_only=False):
@@ -36,9 +35,9 @@ class Package(Frozen, kw_only=False):
         return contents
 
 
-def split_into_batches(items: Iterable[_Item], size_of: Callable[[_Item], int]) -> Iterator[list[_Item]]:
+def split_into_batches[T](items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
     """Yield the items in their order, in groups that can be read in one pass."""
-    batch = list[_Item]()
+    batch = list[T]()
     total = 0
     for item in items:
         size = size_of(item)

@@ -9,9 +9,9 @@ import json
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
-from typing import Final, NoReturn, TypeAlias
+from typing import Final, NoReturn
 
-Json: TypeAlias = dict[str, "Json"] | list["Json"] | str | bool | None
+type Json = dict[str, Json] | list[Json] | str | bool | None
 
 _SPACE: Final = re.compile(r"[ \t\r\n]*")
 _DIGEST_CHARS: Final = {"sha256": 64, "sha512": 128}
@@ -84,7 +84,7 @@ class JsonNode:
             raise UnreadableEvidenceError(f"the field {name} is not a string")
         return value or ""
 
-    def part(self, name: str) -> "JsonNode":
+    def part(self, name: str) -> JsonNode:
         """Return the object in the field ``name``."""
         return JsonNode(self.fields.get(name))
 
@@ -95,7 +95,7 @@ class JsonNode:
             raise UnreadableEvidenceError(f"the field {name} is not a list")
         return value or []
 
-    def parts(self, name: str) -> Iterator["JsonNode"]:
+    def parts(self, name: str) -> Iterator[JsonNode]:
         """Iterate over the list of objects in the field ``name``."""
         return map(JsonNode, self.values(name))
 
@@ -115,7 +115,7 @@ def read_time(text: str) -> datetime | None:
         if at.tzinfo is None:
             at = at.replace(tzinfo=UTC)
         return at.astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

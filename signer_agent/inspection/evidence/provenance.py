@@ -221,7 +221,7 @@ def _is_ref_named(ref: str, named: str) -> bool:
 
 def _verify_signature(
     attestation: JsonNode, digests: frozenset[str], issuer: str
-) -> tuple["Bundle", frozenset[str]]:
+) -> tuple[Bundle, frozenset[str]]:
     """Verify that a build at ``issuer`` signed the attestation. Return the bundle and the digests covered."""
     try:
         from sigstore.errors import VerificationError as UnverifiedError
@@ -263,7 +263,7 @@ def _shorten(reason: Exception) -> str:
 
 
 @cache
-def _load_verifier() -> "Verifier":
+def _load_verifier() -> Verifier:
     """Return a verifier that uses the library's bundled keys. Keys in a user's cache could be outdated."""
     from sigstore.models import TrustedRoot
     from sigstore.verify import Verifier
@@ -272,7 +272,7 @@ def _load_verifier() -> "Verifier":
         return Verifier(trusted_root=TrustedRoot.from_file(str(path)))
 
 
-def _read_certificate(bundle: "Bundle") -> Mapping[str, str]:
+def _read_certificate(bundle: Bundle) -> Mapping[str, str]:
     """Return the certificate's extensions that describe the build, keyed by the last number of their OID."""
     build = {
         extension.oid.dotted_string.removeprefix(_EXTENSION): extension.value.public_bytes()
@@ -283,7 +283,7 @@ def _read_certificate(bundle: "Bundle") -> Mapping[str, str]:
     wanted = (_RUNNER, _REPOSITORY, _COMMIT, _REF, _WORKFLOW, _TRIGGER)
     try:
         return {name: _read_der_text(build[name]) for name in wanted}
-    except (KeyError, ValueError, IndexError):
+    except KeyError, ValueError, IndexError:
         raise _unreadable("the signing certificate does not identify the build") from None
 
 

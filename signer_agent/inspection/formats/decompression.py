@@ -3,7 +3,6 @@
 
 import bz2
 import lzma
-import sys
 import time
 import zlib
 from collections.abc import Iterable, Iterator
@@ -160,9 +159,9 @@ class _Deflate:
 
 @cache
 def load_zstd() -> ModuleType | None:
-    """Return the zstd module, or None if it is not installed. Python 3.14 and later include zstd."""
+    """Return the zstd module, or None if this Python was built without it."""
     try:
-        return import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
+        return import_module("compression.zstd")
     except ImportError:
         return None
 

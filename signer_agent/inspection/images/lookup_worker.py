@@ -87,7 +87,7 @@ def _describe(repository: Repository, reference: ImageReference, name: str) -> I
     try:
         for subject in artifacts:
             check_artifact_name(subject.name).encode()
-    except (FormatError, UnicodeError):
+    except FormatError, UnicodeError:
         raise ImageError("image.malformed", "the image has a platform with an invalid name") from None
 
     return ImageDescription(artifacts=artifacts, platforms=tuple(map(_describe_platform, image.platforms)))

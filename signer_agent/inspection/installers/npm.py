@@ -8,12 +8,12 @@ be harmless is always compared.
 import json
 import re
 from collections.abc import Iterator, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from signer_agent.inspection.installers.exemptions import Line, list_differences
 from signer_agent.inspection.observations import Detail
 
-Manifest: TypeAlias = Mapping[str, object]
+type Manifest = Mapping[str, object]
 
 PUBLICATION: Final = "npm-package"
 """The code of the finding whose details are the result of ``describe_publication``."""
@@ -54,7 +54,7 @@ def read_manifest(text: str) -> Manifest:
     """Parse package.json. The result is empty if the text is not a JSON object."""
     try:  # npm ignores a byte order mark. It refuses constants such as NaN, and so does ``int``.
         return _as_object(json.loads(text.removeprefix("\ufeff"), parse_constant=int))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
 
 

@@ -68,7 +68,7 @@ def _read_answer(answer: bytes) -> Sbom:
             roots=_read_components(roots),
             about=frozenset(map(str, about)),
         )
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         raise UnreadableEvidenceError("reading the file took too much time or memory") from None
 
 

@@ -116,7 +116,7 @@ class IndexReader:
             release = self._fetch_json_page()
             if release is not None:
                 differences += _compare_requirements(release, packages)
-        except (requests.RequestException, UnreadableIndexError):
+        except requests.RequestException, UnreadableIndexError:
             # A failed request must not hide a difference that is already known.
             if not differences:
                 raise
@@ -172,7 +172,7 @@ class IndexReader:
         if response.status_code == HTTPStatus.OK:
             try:
                 page.feed(response.text)
-            except (ValueError, AssertionError):
+            except ValueError, AssertionError:
                 raise UnreadableIndexError("The project's page at the index is malformed.") from None
         elif response.status_code != HTTPStatus.NOT_FOUND:
             response.raise_for_status()
@@ -243,7 +243,7 @@ def _compare_requirements(release: requests.Response, packages: Sequence[Package
         info = release.json()["info"]
         differences = _compare_python(info.get("requires_python") or "", packages)
         stored = {Requirement(text) for text in info.get("requires_dist") or ()}
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, RecursionError:
         raise UnreadableIndexError("The version's requirements at the index are malformed.") from None
 
     mismatches = []

@@ -2,7 +2,7 @@
 """The kinds of row in the table of rules. ``sources`` explains the names in the field ``rule``."""
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Entry
@@ -11,7 +11,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.proposals import Proposal
 from tests.harness.in_memory_org import InMemoryOrg
 
-Input: TypeAlias = Envelope | Proposal | Entry
+type Input = Envelope | Proposal | Entry
 """What the coordinator is asked to log: a statement, a policy, or a finished entry such as a cosignature."""
 
 

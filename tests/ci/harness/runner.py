@@ -32,7 +32,7 @@ def read_yaml(path: Path) -> dict[str, Any]:
 
 def run_shell(
     script: str, directory: Path, environment: Mapping[str, str]
-) -> "subprocess.CompletedProcess[str]":
+) -> subprocess.CompletedProcess[str]:
     """Run a script as GitHub's runner does, with nothing of this process's environment but the programs."""
     programs = {"PATH": f"{directory}/programs:{os.environ['PATH']}", "HOME": str(directory)}
     return subprocess.run(
@@ -71,7 +71,7 @@ class FakeRunner:
             "GITHUB_STEP_SUMMARY": str(directory / "summary"),
         }
 
-    def run_action(self, **inputs: str) -> "subprocess.CompletedProcess[str]":
+    def run_action(self, **inputs: str) -> subprocess.CompletedProcess[str]:
         """Run the action's one step."""
         action = read_yaml(self.action / "action.yml")
         known = {"github.action_path": str(self.action), "github.ref_name": "v1.0"}
@@ -82,7 +82,7 @@ class FakeRunner:
         own = {name: _evaluate(text, known) for name, text in step["env"].items()}
         return run_shell(step["run"], self.directory, self._environment | own)
 
-    def run_job(self, job: Mapping[str, Any]) -> "subprocess.CompletedProcess[str]":
+    def run_job(self, job: Mapping[str, Any]) -> subprocess.CompletedProcess[str]:
         """Run the shell steps of a job, and our action; of other actions only the names are kept."""
         known = {"github.repository": "acme/widget", "github.token": TOKEN}
         ran = None
@@ -112,9 +112,7 @@ class FakeRunner:
         return file.read_text() if file.exists() else ""
 
 
-def run_on_act(
-    machine: FakeRunner, tag: str, inputs: Mapping[str, str]
-) -> "subprocess.CompletedProcess[str]":
+def run_on_act(machine: FakeRunner, tag: str, inputs: Mapping[str, str]) -> subprocess.CompletedProcess[str]:
     """Let ``act`` run the action for a pushed tag, and then steps that write ``deployed`` and ``bundle``."""
     directory = machine.directory
     steps = [

@@ -14,7 +14,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, BinaryIO, Final, Literal, TypeAlias, cast
+from typing import Any, BinaryIO, Final, Literal, cast
 
 import pytest
 from playwright.sync_api import Page
@@ -22,7 +22,7 @@ from playwright.sync_api import Page
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 BROWSERS: Final = ("chromium", pytest.param("firefox", marks=pytest.mark.deep("firefox")))
-ColorScheme: TypeAlias = Literal["light", "dark"]
+type ColorScheme = Literal["light", "dark"]
 _PREFERENCES: Final = {
     "marionette.port": 0,  # Firefox chooses a free port, and writes it to a file in the profile.
     "security.webauth.webauthn_enable_softtoken": True,

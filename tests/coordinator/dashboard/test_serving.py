@@ -333,7 +333,11 @@ def test_a_response_that_the_client_has_not_read_counts_toward_the_limit(
     request = b"GET /large HTTP/1.1\r\nHost: localhost\r\n\r\n"
     assert len(read_response(start_request(port, request))) > 8 << 20
     monkeypatch.setattr(server, "MAX_HELD_BYTES", 1 << 20)
-    assert len(read_response(start_request(port, request))) < 8 << 20
+    unread = start_request(port, request)
+    # A client that reads at once can keep up with the server. Another request shows that the write is over.
+    select.select([unread], [], [], MAX_WAIT_SECONDS)
+    read_response(start_request(port, request))
+    assert len(read_response(unread)) < 8 << 20
 
 
 def test_the_oldest_unfinished_request_makes_room_for_a_new_connection(

@@ -28,7 +28,7 @@ on_postgresql = pytest.mark.parametrize("database_url", ["postgresql"], indirect
 
 
 @contextmanager
-def busy_writer(database: str, directory: Path) -> Iterator["subprocess.Popen[str]"]:
+def busy_writer(database: str, directory: Path) -> Iterator[subprocess.Popen[str]]:
     command = [sys.executable, "-m", "tests.coordinator.writer.busy_writer", database, str(directory)]
     with subprocess.Popen(
         command, stdout=subprocess.PIPE, text=True, cwd=Path(__file__).parents[3]

@@ -49,7 +49,7 @@ exec nsenter --target "$2" --mount --net --pid --uts --ipc --cgroup \
 # As in the official image, Caddy runs as root, has a file capability, and keeps its data in /data.
 _IMPORT_BASE_IMAGES: Final = """
 tar --create -C /lab/base . -C / etc/pip.conf etc/ssl/certs/ca-certificates.crt |
-    docker import --change 'ENV PATH=/usr/local/bin:/usr/bin:/bin' - python:3.13-slim-bookworm
+    docker import --change 'ENV PATH=/usr/local/bin:/usr/bin:/bin' - python:3.14-slim-bookworm
 cd "$(mktemp -d)"
 chmod 755 .
 mkdir -p etc/caddy data/caddy config/caddy srv
@@ -116,8 +116,7 @@ class Lab:
         self.run(f"""
             cd {CHECKOUT}
             python3 -m venv --without-pip /opt/client
-            export PYTHONPATH=$(echo /usr/share/python-wheels/pip-*.whl)
-            install() {{ /opt/client/bin/python -m pip install --quiet --no-compile "$@"; }}
+            install() {{ python3 -m pip --python /opt/client/bin/python install --quiet --no-compile "$@"; }}
             install --require-hashes -r requirements/programs.txt -r requirements/coordinator.txt
             install --no-deps --no-build-isolation .
         """)

@@ -93,7 +93,7 @@ def _write_answer(method: str, draft: bytes) -> bytes:
         marks[b"%d" % number] = last = filled[: 1 << 17]
     try:
         return bytes(Parse(last, getattr(wire, f"{method}Response")()).SerializeToString())
-    except (ParseError, ValueError):
+    except ParseError, ValueError:
         return draft
 
 

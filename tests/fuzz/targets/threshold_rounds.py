@@ -13,7 +13,7 @@ from pathlib import Path
 from random import Random
 from tempfile import mkdtemp
 from types import SimpleNamespace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from unittest.mock import Mock, patch
 
 from google.protobuf.json_format import MessageToJson, Parse, ParseError
@@ -40,7 +40,6 @@ from tests.harness.key_shares import (
     with_threshold_keys,
 )
 
-_Message = TypeVar("_Message", bound=Message)
 _NEXT: Final = b"\n--\n"
 _MAX_MESSAGES: Final = 12
 _HOLDERS: Final = "dan rita"
@@ -70,11 +69,11 @@ ShareFiles(_HOME).add_share(stored_share("dan"))
 ShareFiles(_HOME).accept("widget", Acceptance(key=_KEY, policy=_ACCEPTED.digest, closed_logs=0))
 
 
-def _read_messages(data: bytes, kind: type[_Message]) -> list[_Message]:
+def _read_messages[T: Message](data: bytes, kind: type[T]) -> list[T]:
     try:
         parts = data.split(_NEXT)[:_MAX_MESSAGES]
         return [Parse(part, kind()) if part.startswith(b"{") else kind.FromString(part) for part in parts]
-    except (DecodeError, ParseError, ValueError):
+    except DecodeError, ParseError, ValueError:
         return []
 
 

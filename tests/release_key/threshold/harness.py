@@ -347,7 +347,7 @@ class CoordinatorHarness:
         if agent in (listed.key for listed in agent_keys_of(self.site.org.state.policy)):
             self.release_keys.poll(agent.id, request).add_done_callback(partial(self._deliver, name))
 
-    def _deliver(self, name: str, poll: "Future[wire.SigningTask]") -> None:
+    def _deliver(self, name: str, poll: Future[wire.SigningTask]) -> None:
         if name in self.holders:
             self.traffic.append(task := poll.result())
             request = self.holders[name].exchange(task)

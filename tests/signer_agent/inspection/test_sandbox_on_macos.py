@@ -24,7 +24,7 @@ from tests.harness.host import needs_linux
 pytestmark = needs_linux
 
 
-def proc_pid_rusage(pid: int, flavor: int, usage: "ctypes.Array[ctypes.c_uint64]") -> int:
+def proc_pid_rusage(pid: int, flavor: int, usage: ctypes.Array[ctypes.c_uint64]) -> int:
     """Fill in a ``rusage_info_v0``: a UUID, seven other counters, the footprint, and two times."""
     assert flavor == 0
     pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])

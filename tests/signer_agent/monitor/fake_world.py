@@ -297,7 +297,7 @@ class MonitorHarness:
         """Run a check, and assert that its findings match these patterns, in which ``*`` is any text."""
         found = self.findings()
         assert len(found) == len(patterns), found
-        assert all(map(fnmatchcase, found, patterns)), found
+        assert all(map(fnmatchcase, found, patterns, strict=False)), found
 
     def run(self, line: str = "", *, exit_code: int) -> CommandResult:
         """Run ``quorumseal monitor`` a minute later, and assert its exit code."""

@@ -115,7 +115,7 @@ class AttackedRegistries:
         self.push_image(f"{self.images}/widget:{VERSION}")
         return f"The tag {VERSION} of oci:{self.images}/widget"
 
-    def assert_reported(self, *attacks: Callable[["AttackedRegistries"], str]) -> None:
+    def assert_reported(self, *attacks: Callable[[AttackedRegistries], str]) -> None:
         """Run attacks while the monitor runs, and assert that it announces them within two checks."""
         start = len(self.auditor.receiver.events)
         subjects = [attack(self) for attack in attacks]

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import Final, TypeAlias
+from typing import Final
 
 from tests.simulation.oracle import promise
 from tests.simulation.oracle.approval import (
@@ -29,7 +29,7 @@ class EventKind(Enum):
     """The first policy, the request, or a forgery."""
 
 
-Event: TypeAlias = ModelDecision | EventKind
+type Event = ModelDecision | EventKind
 """What an entry really is."""
 
 

@@ -22,12 +22,12 @@ class PolicyPeriod:
     team: frozenset[str]
     threshold: int
     expires: datetime
-    seen: tuple["ApprovedAction", ...]
+    seen: tuple[ApprovedAction, ...]
     revoked: Mapping[str, int]
     """The number of the first act in which a laptop no longer counts."""
     hybrid: frozenset[str] = frozenset()
     """The members whose keys are hybrid, and "log" if the log's key is. Only a new root changes this set."""
-    previous: "PolicyPeriod | None" = None
+    previous: PolicyPeriod | None = None
 
     @property
     def signed_by(self) -> frozenset[str]:
@@ -49,7 +49,7 @@ class ApprovedAction:
     requester: str
     approvers: frozenset[str]
     witnesses: frozenset[str]
-    lifts: frozenset["ApprovedAction"]
+    lifts: frozenset[ApprovedAction]
 
     @property
     def revokes(self) -> bool:

@@ -44,7 +44,7 @@ class Release:
             return []
         return [int(part) for part in parts]
 
-    def is_same_as(self, other: "Release") -> bool:
+    def is_same_as(self, other: Release) -> bool:
         return (self.version, self.image) == (other.version, other.image)
 
 

@@ -9,7 +9,6 @@ at the width of a phone, so taps are mouse clicks, and the page is served from `
 
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TypeAlias
 
 from quorumseal.pages.approval_page import write_page
 from tests.coordinator.dashboard.browsers import FirefoxTab
@@ -78,4 +77,4 @@ class _PageHandler(BaseHTTPRequestHandler):
         self.wfile.write(self.server.hosted)
 
 
-Phone: TypeAlias = PhoneBrowser | FirefoxPhone
+type Phone = PhoneBrowser | FirefoxPhone
