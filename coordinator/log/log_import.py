@@ -7,7 +7,7 @@ transaction, so it can run while a coordinator is running.
 """
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from datetime import datetime
 from typing import Final
 
@@ -41,7 +41,7 @@ def organization_in(items: Iterable[Item]) -> str:
     raise _unusable("A log export does not contain the beginning of a log")
 
 
-def read_database(storage: Storage) -> Iterator[Item]:
+def read_database(storage: Storage) -> Generator[Item]:
     """Yield a database's unverified logs and attachments as a log export, ignoring its snapshot and index."""
     with storage.reading() as reader:
         finished = reader.read_finished_logs()

@@ -25,7 +25,7 @@ Otherwise, an operator who repeats the command, for example with one more export
 """
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import datetime
 from functools import partial
@@ -91,7 +91,7 @@ class RestoreResult(Frozen):
 
 class _Source(Frozen, kw_only=False):
     name: Path
-    read: Callable[[], Iterator[Item]]
+    read: Callable[[], Generator[Item]]
     log_sizes: tuple[int, ...]
     storage: Storage | None
 
@@ -425,10 +425,11 @@ def _measure_logs(items: Iterator[Item]) -> tuple[int, ...]:
 def _add(source: _Source, branch: _Branch, at: datetime) -> None:
     """Import a source's entries, atomically. This only compares the entries that the branch already has."""
     show = count_meter("Checking entries")
+    items = source.read()
 
     def read_pages() -> Iterator[LogPage]:
         done = 0
-        for item in source.read():
+        for item in items:
             if isinstance(item, LogPage):
                 yield item
                 done += len(item.entries)
@@ -438,6 +439,7 @@ def _add(source: _Source, branch: _Branch, at: datetime) -> None:
         if source.size:
             import_log(branch.storage, read_pages(), at=at)
     finally:
+        items.close()  # If the import failed, the reader still has its connection to the database.
         show(source.size, source.size)
     branch.sources.append(source)
 

@@ -9,7 +9,7 @@ An air-gapped agent gets the whole log, so that it runs the same checks as any o
 it would know nothing about revocations or key blocks.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Generator, Iterable, Sequence
 from contextlib import suppress
 from io import BufferedReader
 from typing import Final
@@ -105,7 +105,7 @@ def is_transfer_file(path: str) -> bool:
         return file.read(len(FIRST_LINE)) == FIRST_LINE
 
 
-def read_transfer_file(path: str) -> Iterator[Item]:
+def read_transfer_file(path: str) -> Generator[Item]:
     """Yield a transfer file's unverified items. Raises ``UserFacingError`` if it is damaged or truncated."""
     with open_regular_file(path) as raw, BufferedReader(raw) as file:
         if file.readline(len(FIRST_LINE)) != FIRST_LINE:
