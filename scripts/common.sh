@@ -29,6 +29,12 @@ find_python() {
             fi
         done
     done
+
+    # In this directory, pyenv offers only the version in .python-version, which the user may not have.
+    if usual=$(cd / && python3 -I -c 'import sys; print(sys.executable)' 2>/dev/null) && is_supported "$usual"; then
+        echo "$usual"
+        return
+    fi
     stop "Quorumseal needs Python 3.14 or later, which this command downloads if you run it in $PWD:" "$get_python"
 }
 

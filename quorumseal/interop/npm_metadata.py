@@ -37,7 +37,8 @@ def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
     # host also has repositories. A tarball's path contains "/-/" and a repository's never does, so
     # https://HOST/api/widget/-/widget.tgz is allowed, and https://HOST/team/widget.git is not.
     prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
-    # The uploader chooses the URL, so it must not be able to equal the word that we expect.
+    # The uploader chooses the URL, so it must not be able to equal the word that we expect. Do not reword
+    # these texts, because they are part of the fingerprints that administrators sign in shipped.txt.
     host = "registry" if is_allowed(url, [prefix]) else f"elsewhere, at {url}"
     return _fields_of(manifest) | {"digest": manifest["dist"].get("integrity"), "download host": host}
 

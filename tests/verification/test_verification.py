@@ -50,12 +50,14 @@ def test_the_verify_function_raises_value_error_for_a_naive_datetime() -> None:
 
 
 @pytest.mark.slow
-def test_verify_loads_no_network_witness_or_unix_module(
+def test_verify_loads_no_network_or_witness_module_and_needs_no_unix_module(
     downloads: ConsumerDir,
 ) -> None:
     downloads.put("status.json", downloads.acme.status())
     program = """
 import json, sys
+# pathlib imports some of these if it can, so they are made unavailable, as on Windows.
+sys.modules |= dict.fromkeys(["fcntl", "termios", "pwd", "grp", "resource"])
 before = set(sys.modules)
 from quorumseal.cli.main import main
 assert main(sys.argv[1:]) == 0
@@ -75,4 +77,4 @@ print(json.dumps([*sys.modules.keys() - before]))
         "quorumseal.system.http_client",
         "quorumseal.verification.verify_manifest",
     }
-    assert not {*loaded} & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}
+    assert not {*loaded} & {*unwanted, "socket", "ssl"}

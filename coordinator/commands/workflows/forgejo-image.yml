@@ -34,6 +34,7 @@ jobs:
         env:
           LOGIN: ${{ secrets.STAGING_PULL_USER }}
           PASSWORD: ${{ secrets.STAGING_PULL_PASSWORD }}
+      # pipx must use Python 3.14 or later. PIPX_DEFAULT_PYTHON can choose one.
       - run: >-
           pipx run --spec "quorumseal @ $SOURCE" quorumseal request
           "__PRODUCT__@${GITHUB_REF_NAME#__PREFIX__}" --image "$IMAGE" --as-job "$COORDINATOR"

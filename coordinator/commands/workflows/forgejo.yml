@@ -33,6 +33,7 @@ jobs:
         with:
           name: dist
           path: dist
+      # pipx must use Python 3.14 or later. PIPX_DEFAULT_PYTHON can choose one.
       - run: >-
           pipx run --spec "quorumseal @ $SOURCE" quorumseal request
           "__PRODUCT__@${GITHUB_REF_NAME#__PREFIX__}" dist --as-job "$COORDINATOR"

@@ -32,11 +32,15 @@ jobs:
         env:
           LOGIN: ${{ secrets.STAGING_PULL_USER }}
           PASSWORD: ${{ secrets.STAGING_PULL_PASSWORD }}
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.15"
       - run: >-
           pipx run --spec "quorumseal @ $SOURCE" quorumseal request
           "__PRODUCT__@${GITHUB_REF_NAME#__PREFIX__}" --image "$IMAGE" --as-job "$COORDINATOR"
           --ticket "$TICKET"
         env:
+          PIPX_DEFAULT_PYTHON: python3.15
           # Replace this with your copy of Quorumseal and a full commit hash.
           SOURCE: "git+https://git.acme.example/quorumseal@COMMIT"
           COORDINATOR: "__ADDRESS__"

@@ -184,7 +184,7 @@ def _decompressor(compression: str) -> _Decompressor:
 
     zstd = load_zstd()
     if zstd is None:
-        raise UnreadableArtifactError("zstd support is missing. Reinstall Quorumseal with its dependencies")
+        raise UnreadableArtifactError("zstd support is missing. Install a Python that was built with it")
     limits = {zstd.DecompressionParameter.window_log_max: _MAX_ZSTD_WINDOW_BITS}
     decompressor: _Decompressor = zstd.ZstdDecompressor(options=limits)
     return decompressor

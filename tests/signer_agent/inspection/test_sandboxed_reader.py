@@ -319,11 +319,9 @@ def test_reading_an_archive_stops_at_the_time_limit() -> None:
     assert "took too long" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
 
 
-def test_a_missing_zstd_library_is_reported_with_the_extra_to_install(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_a_python_without_zstd_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(decompression, "load_zstd", lambda: None)
-    assert "Reinstall Quorumseal with its dependencies" in read(ZSTD_DEB).incomplete
+    assert "Install a Python that was built with it" in read(ZSTD_DEB).incomplete
 
 
 @pytest.mark.parametrize(
