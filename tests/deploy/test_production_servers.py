@@ -44,7 +44,7 @@ def start_index_and_mail_server(lab: Lab) -> None:
     """Start both services. Servers that boot afterward trust the mail server's certificate."""
     certificate = "/usr/local/share/ca-certificates/mail.crt"
     lab.run(f"""
-        PYTHONPATH=$(echo /usr/share/python-wheels/pip-*.whl) /opt/client/bin/python -m pip install \
+        python3 -m pip --python /opt/client/bin/python install \
             --quiet --no-compile --ignore-installed pip pypiserver aiosmtpd
         openssl req -x509 -newkey ed25519 -noenc -subj /CN=mail -addext subjectAltName=DNS:{HOST} \
             -keyout mail.key -out {certificate}
