@@ -78,7 +78,9 @@ def test_no_phone_is_asked_to_approve_after_only_the_requesters_review(
         mail_to("alice", receiver, "rejected")
         to_pia = [mail for mail in receiver.mails if "pia" in mail["To"] and "widget" in mail["Subject"]]
         offer_mail, *later_mails = to_pia
-        assert offer_mail["Subject"] == "You can veto widget 1.0"
+        # An earlier event can share this email, whose subject then ends with "(and 1 more)".
+        assert offer_mail["Subject"].startswith("You can veto widget 1.0")
+        assert "asks you to approve" not in " ".join(offer_mail.get_content().split())
         for mail in later_mails:
             assert "rejected" in mail["Subject"]
             assert "/#" not in mail.get_content()
