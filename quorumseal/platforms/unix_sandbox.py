@@ -29,6 +29,7 @@ _measure_memory: Callable[[int], int] | None = measure_macos_memory if sys.platf
 _POLL_SECONDS: Final = 0.02
 _MAX_TRIAL_SECONDS: Final = 30
 _TRIAL_MEMORY_BYTES: Final = 64 << 20
+_OPEN_DESCRIPTORS: Final = "/proc/self/fd"
 _MAX_DESCRIPTORS: Final = 1 << 16
 
 # These constants are from prctl(2).
@@ -148,10 +149,21 @@ def _child_main(work: Callable[[], bytes], pipe: int, reads: int | None) -> NoRe
 
 def _close_descriptors_except(kept: set[int]) -> None:
     start = 0
-    for descriptor in sorted(kept | {_MAX_DESCRIPTORS}):
+    for descriptor in sorted(kept | {_find_end_of_descriptors()}):
         if start < descriptor:
             os.closerange(start, descriptor)
         start = descriptor + 1
+
+
+def _find_end_of_descriptors() -> int:
+    """Return the number after the highest open descriptor, or a generous guess on a system without ``/proc``.
+
+    Some builds of Python, such as conda-forge's, close a range with one system call for each number in it.
+    With the guess, that takes much longer than the fork, and a review forks twice for every file.
+    """
+    with suppress(OSError):
+        return max(int(name) for name in os.listdir(_OPEN_DESCRIPTORS)) + 1
+    return _MAX_DESCRIPTORS
 
 
 def _memory_in_use() -> int:
