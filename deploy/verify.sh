@@ -21,15 +21,21 @@ stop() { # EXIT_CODE MESSAGE
     exit "$1"
 }
 
-download() { # NAME FILE: The retries keep a server's brief failure from looking like a missing file.
-    curl --fail --silent --show-error --globoff --location --max-time 30 --retry 2 --url "${PUBLISHED%/}/${1//+/%2B}" |
-        head -c $((64 << 20)) >"$2"
+get() { # NAME [CURL_OPTION...]
+    curl --fail --silent --show-error --globoff --location --max-time 30 --url "${PUBLISHED%/}/${1//+/%2B}" "${@:2}"
+}
+
+is_missing() { # NAME: A bucket answers 403 for a missing file. No other failure shows that the file does not exist.
+    [[ $(get "$1" --output /dev/null --write-out '%{http_code}' 2>/dev/null) = 40[34] ]]
 }
 
 fetch() { # FILE
-    if download "${1##*/}" "$1"; then return; fi
+    local name=${1##*/}
     # An emergency's bundle is published under another name. Only the verifier decides what a bundle is.
-    [[ $1 = "$bundle" && $ALLOW_BREAK_GLASS = true ]] && download "$PRODUCT@$version@break-glass.quorumseal.json" "$1"
+    if [[ $1 = "$bundle" && $ALLOW_BREAK_GLASS = true ]] && is_missing "$name"; then
+        name=$PRODUCT@$version@break-glass.quorumseal.json
+    fi
+    get "$name" | head -c $((64 << 20)) >"$1"
 }
 
 fetch_with_retries() { # The web server may need a few seconds to serve a file that was just published.

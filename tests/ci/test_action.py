@@ -33,7 +33,7 @@ from tests.harness.documents import DAY, HOUR
 from tests.harness.documents import GOOD as ARTIFACT
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import SETTINGS, InMemoryOrg, witnessed_log
-from tests.harness.web import QuietHandler, http_server
+from tests.harness.web import QuietHandler, http_server, page, serving
 from tests.verifier_go.programs import run
 
 pytestmark = pytest.mark.slow
@@ -144,6 +144,47 @@ def test_a_regular_bundle_is_preferred_to_an_emergencys(site: Site, machine: Fak
     )
     assert ran.returncode == 0, ran.stdout
     assert "widget 1.0: approved" in machine.read("summary")
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        pytest.param([], id="no answer"),
+        pytest.param([page(bytes(100))[0], b"{"], id="half an answer"),
+        pytest.param(page(b"busy", 503, "Retry-After: 3600"), id="busy for an hour"),
+    ],
+)
+def test_a_servers_brief_failure_does_not_select_the_emergencys_bundle(
+    machine: FakeRunner, failure: list[bytes]
+) -> None:
+    regular, emergency = release(), release("break-glass")
+    files = {regular.name: regular.bundle, emergency.name: emergency.bundle, "status.json": regular.status}
+    failures = [failure] * 4
+
+    def answer(request: str) -> list[bytes]:
+        name = request.split()[1].removeprefix("/")
+        if name == regular.name and failures:
+            return failures.pop()
+        return page(files[name])
+
+    with serving(answer) as address:
+        ran = machine.run_action(product="widget", published=f"http://{address}", allow_break_glass="true")
+    assert ran.returncode == 0, ran.stdout
+    assert "widget 1.0: approved" in machine.read("summary")
+
+
+def test_the_action_finds_an_emergency_in_a_bucket_that_forbids_missing_files(machine: FakeRunner) -> None:
+    emergency = release("break-glass")
+    files = {emergency.name: emergency.bundle, "status.json": emergency.status}
+
+    def answer(request: str) -> list[bytes]:
+        name = request.split()[1].removeprefix("/")
+        return page(files[name]) if name in files else page(b"AccessDenied", 403)
+
+    with serving(answer) as address:
+        ran = machine.run_action(product="widget", published=f"http://{address}", allow_break_glass="true")
+    assert ran.returncode == 0, ran.stdout
+    assert "emergency approval" in machine.read("summary")
 
 
 def test_an_allowed_emergency_is_refused_after_its_revocation(site: Site, machine: FakeRunner) -> None:
