@@ -62,6 +62,7 @@ def evaluate_check(
     if check is EvidenceKind.TESTS and count_tests(evidence):
         # Maven and Gradle write a report for each class, even if none of its tests ran.
         reports = [replace(report, passed=True) if report.is_empty else report for report in reports]
+        reports.sort(key=lambda report: report.is_empty)  # A screen has room for only the first few.
 
     has_attached_sbom = any(report.count for report in evidence.of_kind(EvidenceKind.OTHER))
     has_sbom = has_attached_sbom or evidence.has_released_sbom

@@ -86,6 +86,13 @@ def test_surefires_reports_pass_if_tests_ran_and_none_failed(
     assert ("2 skipped" in details_of(result)) == (classes in ("Core Windows Parser", "Windows Parser"))
 
 
+def test_reports_without_tests_do_not_push_the_tests_that_ran_off_the_screen(tmp_path: Path) -> None:
+    empty = (REPORTS / "surefire/TEST-example.acme.WindowsTest.xml").read_bytes()
+    passing = (REPORTS / "surefire/TEST-example.acme.CoreTest.xml").read_bytes()
+    result = evaluate(sample(), tmp_path, {"a": empty, "b": empty, "c": empty, "d": passing})
+    assert re.match(r"[1-9]\d* tests? ran", details_of(result))
+
+
 @pytest.mark.parametrize("failure", [b'<testsuite errors="1"/>', b"<testsuite><error/></testsuite>"])
 def test_a_failure_counts_even_if_no_test_ran_in_its_report(tmp_path: Path, failure: bytes) -> None:
     passing = (REPORTS / "surefire/TEST-example.acme.CoreTest.xml").read_bytes()
