@@ -150,14 +150,15 @@ def test_a_regular_bundle_is_preferred_to_an_emergencys(site: Site, machine: Fak
     "failure",
     [
         pytest.param([], id="no answer"),
-        pytest.param([page(bytes(100))[0], b"{"], id="half an answer"),
+        pytest.param([b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"], id="half an answer"),
         pytest.param(page(b"busy", 503, "Retry-After: 3600"), id="busy for an hour"),
     ],
 )
 def test_a_servers_brief_failure_does_not_select_the_emergencys_bundle(
     machine: FakeRunner, failure: list[bytes]
 ) -> None:
-    regular, emergency = release(), release("break-glass")
+    regular = release()
+    emergency = release("break-glass")
     files = {regular.name: regular.bundle, emergency.name: emergency.bundle, "status.json": regular.status}
     failures = [failure] * 4
 
