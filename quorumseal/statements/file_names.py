@@ -5,8 +5,11 @@ A name must refer to the same file on every operating system, must be fully visi
 contain shell syntax. Otherwise, a malicious requester could disguise one file as another, or inject commands
 into a script that handles the release.
 
-The signed format allows more names than this module does, because these checks depend on the Unicode version,
-and verifiers must give the same answer regardless of their Unicode version.
+The coordinator, the agents, and the audit must agree about every name, although each version of Python has
+another version of Unicode. A name may therefore contain only characters of Unicode 3.2, whose table every
+Python includes. Unicode never changes how an existing character is normalized, or how its case is folded.
+
+The signed format allows more names than this module does, so that a verifier needs no Unicode tables.
 """
 
 import re
@@ -14,7 +17,7 @@ from collections.abc import Sequence
 from itertools import accumulate
 from string import punctuation
 from typing import Final
-from unicodedata import normalize
+from unicodedata import normalize, ucd_3_2_0
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.documents import Subject
@@ -61,6 +64,8 @@ def check_names(paths: Sequence[str]) -> None:
 
 def _check_part(part: str, path: str) -> None:
     for character in part:
+        is_assigned = ucd_3_2_0.category(character) != "Cn"
+        require(is_assigned, "request.file_name", cause="unicode", name=path, character=character)
         if character in _FORBIDDEN or is_invisible(character):
             raise QuorumsealError("request.file_name", cause="character", name=path, character=character)
 

@@ -373,3 +373,14 @@ def test_a_ceremony_with_many_bytes_accepts_only_approvals_that_add_to_the_quoru
 
 def test_a_payload_that_is_not_an_object_is_not_a_decision() -> None:
     assert find_decided_request(b"[]") is None
+
+
+@pytest.mark.parametrize("action", ["hold", "revoke"])
+def test_a_stop_may_repeat_a_forbidden_name_of_its_release_but_may_not_introduce_one(action: str) -> None:
+    org = InMemoryOrg()
+    forbidden = (subject("notes-\U000323b0.txt"),)
+    org.approve(org.force_request(artifacts=forbidden))
+
+    assert asks(org, "rita", action=action, artifacts=(subject("a;b"),)) == "request.file_name character"
+    assert asks(org, "rita", version="2.0", artifacts=forbidden) == "request.file_name unicode"
+    assert asks(org, "rita", action=action, artifacts=forbidden) == OK

@@ -140,6 +140,7 @@ ROWS: Final = (
     ),
     # Files.
     Violation("check_names: request.file_name duplicate", _with_files("a", "A")),
+    Violation("_check_part: request.file_name unicode", _with_files("notes-\U000323b0.txt")),
     Violation("_check_part: request.file_name character", _with_files("a;b")),
     Violation("_check_part: request.file_name ends", _with_files(".hidden")),
     Violation("_check_part: request.file_name not_portable", _with_files("nul.txt")),

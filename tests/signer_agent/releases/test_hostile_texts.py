@@ -59,3 +59,15 @@ def test_a_file_name_cannot_inject_a_sentence_into_an_error_message(people: CliO
     error = people.refused("alice", "approve widget@1.0 other --yes").err
     assert "mend" in error
     assert "To mend" not in error + people.run("alice", "show widget@1.0 --explain").out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["hold", "revoke"])
+def test_a_release_with_a_forbidden_file_name_can_be_stopped(people: CliOrg, command: str) -> None:
+    people.org.approve(people.force(artifacts=(subject("notes-\U000323b0.txt"),)))
+    people.org.cosign_checkpoint()
+
+    for name in "rita", "alice":
+        people.run(name, f"{command} widget@1.0 --reason Malware. --yes")
+
+    assert "alice" in people.signers()
