@@ -12,7 +12,7 @@ from typing import Final
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.terminal.untrusted_text import join_arguments, shell_quote
 
 _RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
 
@@ -96,6 +96,14 @@ def read_page_path(text: str) -> str:
     if not text.lower().endswith(".html"):
         raise ArgumentTypeError("expected a file name that ends in .html")
     return text
+
+
+def repeat_command(typed: Sequence[str], options: str) -> str:
+    """Return the command that the user typed, with additional options, which must already be quoted."""
+    # Anything after "--" would be read as a path, so the new options go before it.
+    end = typed.index("--") if "--" in typed else len(typed)
+    parts = "quorumseal", join_arguments(typed[:end]), options, join_arguments(typed[end:])
+    return " ".join(part for part in parts if part)
 
 
 def home_option(typed: Sequence[str]) -> str:

@@ -25,6 +25,8 @@ def quote_for_windows(text: str, *, ascii_only: bool) -> str:
     final_backslashes = len(text) - len(text.rstrip("\\"))
     text += "\\" * final_backslashes
     escaped = "".join(_escape(character, ascii_only=ascii_only) for character in text)
+    # With a run of spaces, a name could appear to start a new line when the terminal wraps the command.
+    escaped = escaped.replace("  ", " $([char]0x20)")
     return f'"{escaped}"'
 
 

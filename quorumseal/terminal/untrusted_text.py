@@ -17,7 +17,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Final
 from unicodedata import category, name, normalize
@@ -103,6 +103,7 @@ _MAX_CONSECUTIVE_MARKS: Final = 4
 _MAX_UNBROKEN_CHARS: Final = 50
 """The longest quoted name that is expected to fit on one line of a typical terminal."""
 _PLAIN_ASCII: Final = re.compile(r"[ -~]*")
+_SHELL_SYNTAX: Final = re.compile(r"[ !\"#$&'()*;<>?[\\\]^`{|}~]")
 
 
 def shell_quote(text: str) -> str:
@@ -112,6 +113,31 @@ def shell_quote(text: str) -> str:
 
         return quote_for_windows(text, ascii_only=_escape(text) != text)
     return _quote_for_unix(text)
+
+
+def join_arguments(arguments: Iterable[str]) -> str:
+    """Join the arguments of a suggested command, any of which may be a file name that an attacker chose.
+
+    We do not wrap a command, so the terminal does, at places that a name's author can predict. Inside plain
+    quotes, a padded name could then fill whole rows with advice and with a command to paste. Each space and
+    each piece of shell syntax is therefore escaped separately, as tab completion does. Wherever a row begins,
+    its part of a name is visibly one word, and a shell reads it as one.
+    """
+    return " ".join(map(_escape_argument, arguments))
+
+
+def _escape_argument(text: str) -> str:
+    if sys.platform == "win32" or not text:
+        return shell_quote(text)
+
+    if _escape(text) == text:
+        return _SHELL_SYNTAX.sub(r"\\\g<0>", text)
+
+    escaped = ""
+    for byte in os.fsencode(text):
+        is_syntax = _SHELL_SYNTAX.match(chr(byte))
+        escaped += f"\\x{byte:02x}" if is_syntax else _escape_byte(byte)
+    return f"$'{escaped}'"
 
 
 def _quote_for_unix(text: str) -> str:

@@ -8,6 +8,7 @@ the server cannot answer with the bundle of an older release.
 from collections.abc import Iterator
 from urllib.parse import quote, urlsplit
 
+from quorumseal.cli.options import repeat_command
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.terminal.untrusted_text import shell_quote, visible
@@ -75,10 +76,7 @@ def missing_bundle_error(context: TrustContext, options: VerifyOptions) -> UserF
     if not options.version:
         added += ["--version", version]
 
-    # Anything after "--" would be read as a path, so the new options go before it.
-    end = options.typed.index("--") if "--" in options.typed else len(options.typed)
-    words = ("quorumseal", *options.typed[:end], *added, "--fetch", *options.typed[end:])
-    command = " ".join(map(shell_quote, words))
+    command = repeat_command(options.typed, " ".join([*added, "--fetch"]))
 
     placeholders = " and ".join(word for word in added if word in ("PRODUCT", "VERSION"))
     if placeholders:

@@ -27,7 +27,7 @@ from quorumseal.statements.image_file_split import files_in
 from quorumseal.statements.sbom_files import HOW_TO_EXEMPT, exempt_sboms_in, is_sbom, sboms_in
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
+from quorumseal.terminal.untrusted_text import join_arguments, quote_untrusted_name
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentSettings
 from signer_agent.inspection.images.model import LocalImage
@@ -57,10 +57,10 @@ class ArtifactSources(Frozen):
     @property
     def arguments(self) -> str:
         """What a suggested command needs after its release, so that it looks at the same things."""
-        words = [shell_quote(path) for path in self.paths]
+        words = list(self.paths)
         if self.skips_layers:
             words.append("--no-layers")
-        return "".join(f" {word}" for word in words)
+        return f" {join_arguments(words)}" if words else ""
 
 
 class LocalArtifacts(Frozen):

@@ -72,6 +72,7 @@ def test_the_names_of_bundles_and_artifacts_are_usable() -> None:
         ("@splat", '"@splat"'),
         ("100%", '"100$([char]0x25)"'),
         ("a\u202eb", '"a$([char]0x202E)b"'),
+        ("a b   c", '"a b $([char]0x20) c"'),
     ],
 )
 def test_an_argument_is_quoted_only_as_much_as_needed(text: str, quoted: str) -> None:

