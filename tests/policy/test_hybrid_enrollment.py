@@ -53,6 +53,7 @@ def test_listed_keys_can_gain_second_keys_without_a_warning() -> None:
     assert keyring_of(proposal.policy).keys_of("dan") == (hybrid("dan"), hybrid("dan/witness"))
     review = review_change(proposal, context_of(org), at=org.now)
     assert "key_reused" not in {warning.kind for warning in review.warnings}
+    assert "signing_key_kept" not in {warning.kind for warning in review.warnings}
     assert [unknown.kind for unknown in review.unknowns] == ["confirm_new_keys"]
 
 

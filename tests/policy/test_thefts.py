@@ -19,6 +19,7 @@ from quorumseal.policy.proposal_checks import check_change, check_since
 from quorumseal.policy.proposal_review import ProposalReview, review_change
 from quorumseal.policy.report_types import PolicyError
 from quorumseal.replay.cosignatures import open_cosignature
+from quorumseal.rules.proposals import Enrollment
 from quorumseal.statements.policy_settings import unblocks_of
 from tests.harness.documents import DAY, HOUR, names, rejection
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
@@ -31,6 +32,7 @@ from tests.policy.harness import (
     enrollment,
     error_of,
     org_from_file,
+    replies,
     with_signatures,
 )
 
@@ -160,6 +162,30 @@ def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
         f" {fingerprint(key('carol/spare'))}"
     )
     assert (expected in notice_texts(warnings)) == is_added_after_last_good_release
+
+
+@pytest.mark.parametrize(
+    ("enrolled", "revoked", "kept"),
+    [
+        (enrollment("carol/2"), "carol/witness", "carol carol/spare"),
+        (enrollment("carol/2"), "carol", "carol/spare"),
+        (enrollment("carol/2"), "carol carol/spare", ""),
+        (ROTATION, "", ""),
+    ],
+    ids=["only the agent key is revoked", "a spare stays", "all keys are revoked", "the agent key stays"],
+)
+def test_the_review_names_each_signing_key_that_outlives_its_owners_agent_key(
+    enrolled: Enrollment, revoked: str, kept: str
+) -> None:
+    org = org_from_file()
+    apply_edit(org, SPARE)
+    confirmed = replies("carol", *enrolled.keys)
+    proposal = draft_edit(org, enrolled, revoke=fingerprints(revoked), since=org.now, confirmed=confirmed)
+
+    warnings = review_change(proposal, context_of(org), at=org.now).warnings
+
+    named = [warning.facts for warning in warnings if warning.kind == "signing_key_kept"]
+    assert named == [{"name": "carol", "key": key(label)} for label in kept.split()]
 
 
 def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
