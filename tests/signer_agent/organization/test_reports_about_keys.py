@@ -2,6 +2,7 @@
 """Tests that no screen takes a key's signature for its owner's act, or says "the keys" about some of them."""
 
 import shutil
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -108,6 +109,38 @@ def test_approve_compares_the_files_although_the_key_has_already_approved(
 
     assert refused.code == "artifact.other"
     assert refused.err.endswith(f"quorumseal {stop} widget@1.0 --reason TEXT\n")
+
+
+@pytest.mark.parametrize("has_other_copy", [False, True])
+def test_a_repeated_approve_fails_if_the_directory_has_none_of_the_approved_files(
+    people: CliOrg, has_other_copy: bool
+) -> None:
+    people.org.approve(people.org.submit_request(), "alice")
+    Path("dist").mkdir()
+    shutil.copy(ARTIFACT, "dist")
+    assert "already approved" in people.refused("alice", "approve widget@1.0 ./dist/", exit_code=0).text
+
+    Path("dist", ARTIFACT).rename("dist/another-name")
+    if not has_other_copy:
+        Path(ARTIFACT).unlink()
+    refused = people.refused("alice", "approve widget@1.0 dist")
+
+    assert refused.code == "artifact.other"
+    assert "None of the approved files is in dist" in refused.text
+    assert refused.err.endswith("quorumseal reject widget@1.0 --reason TEXT\n")
+
+
+def test_the_signer_of_a_new_agent_key_is_told_of_a_signing_key_that_stays_valid(people: CliOrg) -> None:
+    enrolled = enrollment_of("dan/2", secret("dan/invitation"))
+    pending = PendingPolicyChanges(proposals=(), enrollments=(enrolled,), invited=())
+    people.link.get_pending = lambda: pending  # type: ignore[method-assign]
+    (reply,) = replies("dan", *open_enrollment(enrolled).keys)
+
+    screen = people.run(
+        "alice", f"policy edit --revoke-key {DAN[2]} --since 2027-01-01 --key {reply} --yes"
+    ).text
+
+    assert f"stays valid. Sign only if dan wants to keep this key: {DAN[0]}" in screen
 
 
 @pytest.mark.parametrize("is_refused", [False, True])
