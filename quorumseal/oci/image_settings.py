@@ -5,7 +5,7 @@ Each field of an image is treated in one of three ways::
 
     treatment   which fields                                     if the field changes
     setting     A runtime acts on it, or we do not know it.      The review warns.
-    label       It is a label or an annotation.                  The review lists the change.
+    label       It is any other label or annotation.             The review lists the change.
     ignored     It only records the build, such as ``created``.  Nothing is shown.
 
 Settings and labels are pairs of a name and a text. A review matches the old and the new image's pairs by
@@ -15,6 +15,8 @@ name, and shows that name to approvers, so it says where in the image the value 
     "Env PATH"            "/bin"                one environment variable
     "Manifest field foo"  "1"                   an unknown field, as JSON
     "label maintainer"    "alice"               a label
+
+Podman acts on the labels and annotations in its own namespaces, so ``split_labels`` makes those settings.
 
 ``read_configuration`` reads the known settings and the labels. The ``unknown_`` functions return all other
 fields of each kind of document as settings, so that nothing is overlooked because it is unknown.
@@ -48,6 +50,8 @@ DESCRIPTIVE_ANNOTATION: Final = re.compile(r"org\.opencontainers\.image\.(?!ref\
 
 The exception is ``org.opencontainers.image.ref.name``, because tools look an image up by that name.
 """
+_PODMAN_PREFIXES: Final = ("io.podman.", "io.containers.")
+"""Podman acts on labels and annotations with these prefixes. One turned off its sandbox (CVE-2026-94603)."""
 _NAME_FIELDS: Final = ("os", "architecture", "variant", "os.version")
 """The parts of a platform's name, such as ``linux/arm64/v8``."""
 _PLATFORM_FIELDS: Final = (*_NAME_FIELDS, "os.features")
@@ -120,7 +124,7 @@ def read_configuration(data: bytes) -> Configuration:
         diff_ids = read_strings(rootfs.get("diff_ids") or [])
 
     settings = _read_settings(runtime)
-    labels = {f"label {name}": text for name, text in read_text_map(runtime.get("Labels")).items()}
+    podman_settings, labels = split_labels("label", read_text_map(runtime.get("Labels")))
     for name in _CONTAINER_RECORDS:
         if runtime.get(name):
             labels[f"config {name}"] = json.dumps(runtime[name])
@@ -128,10 +132,22 @@ def read_configuration(data: bytes) -> Configuration:
     return Configuration(
         platform=read_platform_name(fields),
         platform_fields=read_platform_fields(fields),
-        settings=settings,
+        settings=settings | podman_settings,
         labels=labels,
         diff_ids=diff_ids,
     )
+
+
+def split_labels(source: str, texts: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the labels or annotations that are settings, and the others. ``source`` starts each name."""
+    settings = dict[str, str]()
+    labels = dict[str, str]()
+    for name, text in texts.items():
+        if name.startswith(_PODMAN_PREFIXES):
+            settings[f"{source} {name}"] = text
+        else:
+            labels[f"{source} {name}"] = text
+    return settings, labels
 
 
 def _read_settings(runtime: Mapping[str, Any]) -> dict[str, str]:
