@@ -23,7 +23,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.outcome_list import is_listed
-from quorumseal.rules.release_validity import find_void_keys, needs_any_of
+from quorumseal.rules.release_validity import needs_any_of
 from quorumseal.terminal.formatting import count_text, names_text
 
 
@@ -137,9 +137,8 @@ def _list_defects(
 def _find_defect(release: CeremonyState, audit: AuditScope, verified_until: datetime | None) -> Defect | None:
     """Return the first defect of one approved request, in the order of ``Defect``, or None."""
     state = audit.state
-    # A revoked key still counts for the releases from before its theft. It is void for the later ones. That
-    # cannot be decided for a release that a new log left out, which is reported as not inherited instead.
-    if needs_any_of(release, find_void_keys(release, state.policy.revoked_keys, state, audit.store)):
+    # A revoked key still counts for the releases from before its theft. It is void for the later ones.
+    if needs_any_of(release, audit.void_keys(release)):
         return Defect.REVOKED_KEY
     # For a key that is only blocked, nobody has dated the theft yet, so any of its signatures is in doubt.
     if needs_any_of(release, state.blocked - {key.id for key in state.policy.revoked_keys}):
