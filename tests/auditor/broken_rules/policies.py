@@ -11,6 +11,7 @@ from quorumseal.statements.policy_settings import AgentKey
 from tests.auditor.broken_rules.logs import build_entry
 from tests.auditor.broken_rules.requests import UNKNOWN
 from tests.auditor.broken_rules.rows import Incomplete, Repeats, Unreplayable, Violation
+from tests.harness.damaged_roots import remove_signatures, with_roots
 from tests.harness.documents import START, need, revoked_keys, signer
 from tests.harness.in_memory_org import (
     POLICY,
@@ -47,6 +48,11 @@ def _first_entry(proposal: Proposal) -> Callable[[InMemoryOrg], Entry]:
 
 def _root_with_other_predecessor(org: InMemoryOrg) -> Proposal:
     return proposal_of(org.propose().policy, replace(ROOT, previous=FOREIGN), "alice bob", org.state)
+
+
+def _renewal_with_damaged_root(org: InMemoryOrg) -> Entry:
+    org.change(root=ROOT)
+    return with_roots(org, org.propose(), remove_signatures)
 
 
 def _after_unreadable_policy(org: InMemoryOrg) -> Proposal:
@@ -102,6 +108,7 @@ ROWS: Final = (
     Repeats("envelope: root.quorum", same_as="check_valid_successor: proposal.invalid root"),
     Violation("check_adoptable: proposal.stale expired", _proposal(expires=START)),
     # The root.
+    Unreplayable("_check_roots_kept: root.chain", _renewal_with_damaged_root, error="root.chain"),
     Unreplayable(
         "_root_of: proposal.invalid root",
         lambda _: replace(first_proposal(), root_payload=None),

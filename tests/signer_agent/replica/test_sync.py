@@ -5,14 +5,17 @@ from collections.abc import Callable
 
 import pytest
 
+from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
+from quorumseal.replay import log_state
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rpc.transport import LogPage
 from signer_agent.agent import Agent
 from signer_agent.replica import download
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
+from tests.harness.damaged_roots import remove_signatures, with_roots
 from tests.harness.documents import DAY, need, sign
 from tests.harness.in_memory_org import ROOT
 from tests.harness.keys import secret
@@ -144,6 +147,32 @@ def test_sync_refuses_a_commit_entry_without_a_quorum(agent_factory: AgentFactor
     )
     agent_factory.link.change_page = lambda page: replace(page, entries=(*page.entries, commit.data))
     assert code_of(dan.sync) == "log.broken"
+
+
+def test_a_witness_keeps_its_log_and_cosigns_nothing_if_a_policy_entry_damages_a_root(
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    org = agent_factory.org
+    org.change(root=ROOT)
+    alice = agent_factory.synced("alice")
+    alice.sync()
+    before = alice.state
+    cosigned = list(agent_factory.link.cosigned)
+
+    with monkeypatch.context() as in_coordinator:
+        in_coordinator.setattr(log_state, "_check_roots_kept", lambda *_: None)
+        entry = with_roots(org, org.propose(), remove_signatures)
+        org.state = log_state.append_entry(org.state, entry, org.store, at=org.now)
+        org.force("status", {"head": org.state.witness_state.head})
+
+    with pytest.raises(UserFacingError) as refusal:
+        alice.sync()
+
+    assert refusal.value.code == "log.broken"
+    assert "(root.chain)" in refusal.value.reason
+    assert "Notify the operator and your auditor" in refusal.value.next_step
+    assert agent_factory.open("alice").state == before
+    assert agent_factory.link.cosigned == cosigned
 
 
 def test_unknown_signature_lines_are_stripped_from_a_stored_checkpoint(agent_factory: AgentFactory) -> None:
