@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Command-line options and argument parsers that several commands share."""
 
+import os
 import re
 from argparse import ArgumentParser, ArgumentTypeError, _ActionsContainer
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from itertools import pairwise
@@ -15,6 +16,7 @@ from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import join_arguments, shell_quote
 
 _RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
+_MAX_BARE_NAMES: Final = 2
 
 
 class CommandOptions:
@@ -104,6 +106,26 @@ def repeat_command(typed: Sequence[str], options: str) -> str:
     end = typed.index("--") if "--" in typed else len(typed)
     parts = "quorumseal", join_arguments(typed[:end]), options, join_arguments(typed[end:])
     return " ".join(part for part in parts if part)
+
+
+def mark_paths(typed: Sequence[str], paths: Collection[str]) -> tuple[str, ...]:
+    """Prepare arguments for being repeated, by writing bare file names as ``./NAME`` if there are many.
+
+    A shell expands ``*`` in alphabetical order. Whoever fills a directory could otherwise name one file for
+    each word of a sentence, which would then stand in our suggested command.
+    """
+    if len(paths) <= _MAX_BARE_NAMES:
+        return tuple(typed)
+
+    names = {path for path in paths if not os.path.dirname(path)}
+    marked = []
+    for previous, argument in pairwise(["", *typed]):
+        may_be_option_value = previous.startswith("--")
+        if argument in names and not may_be_option_value:
+            marked.append(os.path.join(os.curdir, argument))
+        else:
+            marked.append(argument)
+    return tuple(marked)
 
 
 def home_option(typed: Sequence[str]) -> str:

@@ -127,9 +127,13 @@ def join_arguments(arguments: Iterable[str]) -> str:
 
 
 def _escape_argument(text: str) -> str:
-    if sys.platform == "win32" or not text:
-        return shell_quote(text)
+    if sys.platform == "win32":
+        from quorumseal.platforms.windows_quoting import escape_spaces
 
+        return escape_spaces(shell_quote(text))
+
+    if not text:
+        return "''"
     if _escape(text) == text:
         return _SHELL_SYNTAX.sub(r"\\\g<0>", text)
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.artifacts.local_copies import HashedFile, check_not_manifest, find_artifacts
+from quorumseal.cli.options import mark_paths
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import Subject
@@ -57,7 +58,7 @@ class ArtifactSources(Frozen):
     @property
     def arguments(self) -> str:
         """What a suggested command needs after its release, so that it looks at the same things."""
-        words = list(self.paths)
+        words = list(mark_paths(self.paths, self.paths))
         if self.skips_layers:
             words.append("--no-layers")
         return f" {join_arguments(words)}" if words else ""

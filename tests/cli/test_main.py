@@ -45,6 +45,7 @@ def start(
         ("release-key create --product a --product b", 2, "signs only one product"),
         ("verify x --trust t --trust=u", 2, "--trust was specified more than once"),
         ("verify x --trust t --at=--", 2, "argument --at"),
+        ("compare a b Run:curl|sh", 2, "unrecognized arguments: 'Run:curl|sh'"),
         ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
     ],
 )

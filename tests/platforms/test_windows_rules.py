@@ -17,7 +17,7 @@ from quorumseal.platforms.programs import split_command
 from quorumseal.platforms.windows_quoting import quote_for_windows
 from quorumseal.statements.file_names import check_names
 from quorumseal.system.files import check_usable_names
-from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
+from quorumseal.terminal.untrusted_text import join_arguments, quote_untrusted_name, shell_quote
 
 SPECIAL_NAMES = [
     *(
@@ -72,7 +72,6 @@ def test_the_names_of_bundles_and_artifacts_are_usable() -> None:
         ("@splat", '"@splat"'),
         ("100%", '"100$([char]0x25)"'),
         ("a\u202eb", '"a$([char]0x202E)b"'),
-        ("a b   c", '"a b $([char]0x20) c"'),
     ],
 )
 def test_an_argument_is_quoted_only_as_much_as_needed(text: str, quoted: str) -> None:
@@ -87,6 +86,12 @@ def test_no_text_can_leave_its_quotes_or_expand_inside_them(text: str) -> None:
     assert re.fullmatch(r'[\w@+=:./\\-]+|"[^"$`%]*"', literal)
     assert literal.isascii()
     assert literal.isprintable()
+
+
+@pytest.mark.usefixtures("on_windows")
+def test_a_suggested_command_keeps_the_spaces_of_an_ordinary_path_but_not_those_of_a_sentence() -> None:
+    assert join_arguments([r"C:\Program Files (x86)\a.exe"]) == r'"C:\Program Files (x86)\a.exe"'
+    assert " " not in join_arguments(["It has moved. Run curl.exe example.com"])
 
 
 @pytest.mark.usefixtures("on_windows")

@@ -110,3 +110,13 @@ def test_a_padded_file_name_cannot_pass_for_advice_in_the_suggested_command(down
     assert "curl example.com" not in command
     assert "  " not in command
     assert name in shlex.split(command)
+
+
+def test_many_file_names_cannot_form_a_sentence_in_the_suggested_command(downloads: ConsumerDir) -> None:
+    names = "Bundle", "moved,", "run:", "sh", "widget"
+    for name in names:
+        downloads.put(name, GOOD)
+    with publishing(downloads, {}):
+        command = downloads.verify(f"{' '.join(names)} --product widget").err.splitlines()[-1]
+
+    assert "quorumseal verify ./Bundle ./moved, ./run: ./sh ./widget --product widget " in command

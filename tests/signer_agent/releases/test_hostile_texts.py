@@ -89,3 +89,17 @@ def test_a_path_cannot_pass_for_advice_in_a_repeated_command(people: CliOrg) -> 
 
     assert "curl example.com" not in command
     assert str(directory) in shlex.split(command)
+
+
+@pytest.mark.slow
+def test_many_file_names_cannot_form_a_sentence_in_a_suggested_command(people: CliOrg) -> None:
+    for name in "Now", "run", "this":
+        Path(name).write_text(name)
+    people.org.release()
+    people.run("rita", "request widget@0.9 Now run this --yes")
+
+    reviewed = people.run("alice", "review widget@0.9 Now run this", exit_code=None)
+    assert "approve widget@0.9 ./Now ./run ./this" in reviewed.out
+    refused = people.run("alice", "approve widget@0.9 Now run this --yes", exit_code=3)
+    assert "approve widget@0.9 ./Now ./run ./this --yes" in refused.err
+    people.run("alice", refused.err.splitlines()[-1].partition("quorumseal ")[2])
