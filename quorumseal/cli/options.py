@@ -4,6 +4,7 @@
 import os
 import re
 from argparse import ArgumentParser, ArgumentTypeError, _ActionsContainer
+from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -117,14 +118,15 @@ def mark_paths(typed: Sequence[str], paths: Collection[str]) -> tuple[str, ...]:
     if len(paths) <= _MAX_BARE_NAMES:
         return tuple(typed)
 
-    names = {path for path in paths if not os.path.dirname(path)}
-    marked = []
-    for previous, argument in pairwise(["", *typed]):
-        may_be_option_value = previous.startswith("--")
-        if argument in names and not may_be_option_value:
-            marked.append(os.path.join(os.curdir, argument))
-        else:
-            marked.append(argument)
+    # The search starts at the end, because the command or its release can have the same name as a file.
+    unmarked = Counter(path for path in paths if not os.path.dirname(path))
+    marked = list(typed)
+    for index in reversed(range(len(typed))):
+        argument = typed[index]
+        may_be_option_value = index > 0 and typed[index - 1].startswith("--")
+        if unmarked[argument] and not may_be_option_value:
+            marked[index] = os.path.join(os.curdir, argument)
+            unmarked[argument] -= 1
     return tuple(marked)
 
 

@@ -14,7 +14,6 @@ from typing import Final
 _PLAIN: Final = re.compile(r"(?![@-])[\w@+=:./\\-]+|--?[a-z-]+", re.ASCII)
 _SPECIAL: Final = frozenset("$`%\u2018\u2019\u201c\u201d\u201e")
 """PowerShell also accepts typographic quotation marks as quotes."""
-_MAX_PLAIN_SPACES: Final = 3
 
 
 def quote_for_windows(text: str, *, ascii_only: bool) -> str:
@@ -27,16 +26,6 @@ def quote_for_windows(text: str, *, ascii_only: bool) -> str:
     text += "\\" * final_backslashes
     escaped = "".join(_escape(character, ascii_only=ascii_only) for character in text)
     return f'"{escaped}"'
-
-
-def escape_spaces(quoted: str) -> str:
-    """Escape the spaces of a quoted argument, if it has enough of them to read like a sentence.
-
-    Only PowerShell understands the result. A path with a few spaces is left alone, so that it works in cmd.
-    """
-    if quoted.count(" ") <= _MAX_PLAIN_SPACES:
-        return quoted
-    return quoted.replace(" ", "$([char]0x20)")
 
 
 def _escape(character: str, *, ascii_only: bool) -> str:

@@ -121,19 +121,16 @@ def join_arguments(arguments: Iterable[str]) -> str:
     We do not wrap a command, so the terminal does, at places that a name's author can predict. Inside plain
     quotes, a padded name could then fill whole rows with advice and with a command to paste. Each space and
     each piece of shell syntax is therefore escaped separately, as tab completion does. Wherever a row begins,
-    its part of a name is visibly one word, and a shell reads it as one.
+    its part of a name is visibly one word, and a shell reads it as one. ADR 80 says what this leaves open.
     """
     return " ".join(map(_escape_argument, arguments))
 
 
 def _escape_argument(text: str) -> str:
-    if sys.platform == "win32":
-        from quorumseal.platforms.windows_quoting import escape_spaces
+    # The shells of Windows expand no patterns, so the user has typed or chosen every name there.
+    if sys.platform == "win32" or not text:
+        return shell_quote(text)
 
-        return escape_spaces(shell_quote(text))
-
-    if not text:
-        return "''"
     if _escape(text) == text:
         return _SHELL_SYNTAX.sub(r"\\\g<0>", text)
 

@@ -17,7 +17,7 @@ from quorumseal.platforms.programs import split_command
 from quorumseal.platforms.windows_quoting import quote_for_windows
 from quorumseal.statements.file_names import check_names
 from quorumseal.system.files import check_usable_names
-from quorumseal.terminal.untrusted_text import join_arguments, quote_untrusted_name, shell_quote
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 
 SPECIAL_NAMES = [
     *(
@@ -86,12 +86,6 @@ def test_no_text_can_leave_its_quotes_or_expand_inside_them(text: str) -> None:
     assert re.fullmatch(r'[\w@+=:./\\-]+|"[^"$`%]*"', literal)
     assert literal.isascii()
     assert literal.isprintable()
-
-
-@pytest.mark.usefixtures("on_windows")
-def test_a_suggested_command_keeps_the_spaces_of_an_ordinary_path_but_not_those_of_a_sentence() -> None:
-    assert join_arguments([r"C:\Program Files (x86)\a.exe"]) == r'"C:\Program Files (x86)\a.exe"'
-    assert " " not in join_arguments(["It has moved. Run curl.exe example.com"])
 
 
 @pytest.mark.usefixtures("on_windows")

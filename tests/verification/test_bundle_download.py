@@ -113,10 +113,10 @@ def test_a_padded_file_name_cannot_pass_for_advice_in_the_suggested_command(down
 
 
 def test_many_file_names_cannot_form_a_sentence_in_the_suggested_command(downloads: ConsumerDir) -> None:
-    names = "Bundle", "moved,", "run:", "sh", "widget"
+    names = "Bundle", "moved,", "run:", "sh", "verify", "widget"
     for name in names:
         downloads.put(name, GOOD)
     with publishing(downloads, {}):
         command = downloads.verify(f"{' '.join(names)} --product widget").err.splitlines()[-1]
 
-    assert "quorumseal verify ./Bundle ./moved, ./run: ./sh ./widget --product widget " in command
+    assert "quorumseal verify ./Bundle ./moved, ./run: ./sh ./verify ./widget --product widget " in command
