@@ -21,9 +21,13 @@ def _gzip_rest(data: bytes) -> bytes:
     return zlib.compress(data, wbits=-15) + struct.pack("<2L", zlib.crc32(data), len(data))
 
 
+def _signed_sum(header: bytes) -> int:
+    return sum(memoryview(header[:148] + b" " * 8 + header[156:512]).cast("b"))
+
+
 def _with_blank_checksum(header: bytes) -> bytes:
     """Return a tar header without a checksum, whose signed bytes add up to zero."""
-    total = sum(memoryview(header[:148] + b" " * 8 + header[156:]).cast("b"))
+    total = _signed_sum(header)
     balance = b"\x80" * (total // 128) + b"\xff" * (total % 128)
     return header[:148] + bytes(8) + header[156:345] + balance.ljust(167, b"\0")
 
@@ -49,3 +53,30 @@ def tar_that_is_gzip(shown: bytes, hidden: bytes) -> bytes:
     start = _gzip_start(500 + attribute.index(stream))
     header = with_field(entry("x", attribute, kind=b"x"), 257, b"ustar\x0000")
     return with_field(header, 0, start) + shown
+
+
+def tar_that_is_old_zstd(shown: bytes, hidden: bytes) -> bytes:
+    """Return a tar archive whose first name begins a frame of zstd 0.7, which has no control character.
+
+    The frame's one block copies the file from byte 11 on. Read from there, the first header describes a
+    file of 512 bytes, and ``hidden`` follows it. ``hidden`` must have no word after a newline.
+    """
+    frame_start = b"\x27\xb5\x2f\xfd@@AA@  "
+    shift = len(frame_start)
+    block_bytes = 0x2020  # The two spaces say so.
+
+    # After the block, the frame ends, and a skippable frame covers the rest of the file.
+    before_value = 512 + len(b"8192 %s=" % APPLE_ATTRIBUTE)
+    block_rest = b"x" * (shift + 1024 - before_value) + hidden.ljust(block_bytes - 1024, b"\0")
+    value = block_rest + b"\xc0\0\0" + b"\x50\x2a\x4d\x18"
+    skipped_bytes = -(before_value + len(value) + 4) % 512 + len(shown)
+    attribute = record(APPLE_ATTRIBUTE, value + struct.pack("<L", skipped_bytes))
+
+    header = with_field(entry("x", attribute, kind=b"x"), 0, frame_start + b"w/junk")
+    header = with_field(header, 135, b" %011o" % 512)  # The time becomes the shifted header's size.
+    header = with_field(header, 257, b"ustar\x0000")
+
+    # The shifted header has a blank checksum, so bytes in the unused prefix must bring its sum to zero.
+    prefixes = (b"\x80" * count + bytes([last]) for count in range(155) for last in range(0x80, 0x100))
+    candidates = (with_field(header, 345, prefix) for prefix in prefixes)
+    return next(start for start in candidates if _signed_sum(start[shift:]) == 0) + shown

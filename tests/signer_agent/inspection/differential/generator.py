@@ -19,8 +19,13 @@ from pathlib import Path
 from random import Random
 from zlib import crc32
 
-from tests.signer_agent.inspection.archives import deb, entry, record, tar, with_field
-from tests.signer_agent.inspection.polyglots import APPLE_ATTRIBUTE, gzip_that_is_tar, tar_that_is_gzip
+from tests.signer_agent.inspection.archives import deb, entry, record, tar, with_field, zstd
+from tests.signer_agent.inspection.polyglots import (
+    APPLE_ATTRIBUTE,
+    gzip_that_is_tar,
+    tar_that_is_gzip,
+    tar_that_is_old_zstd,
+)
 from tests.signer_agent.inspection.raw_zip import (
     Member,
     extra_field,
@@ -55,6 +60,8 @@ FILE_NAMES = {
     "tar.gz": "w-1.1.tar.gz",
     "tar.bz2": "w-1.1.tar.bz2",
     "tar.xz": "w-1.1.tar.xz",
+    "tar.zst": "w-1.1.tar.zst",
+    "zst": "w-1.1.zst",
 }
 REQUIRED_FILES = {
     "wheel": {
@@ -74,6 +81,8 @@ COMPRESSIONS: dict[str, Callable[[bytes], bytes]] = {
     "tar.gz": partial(gzip.compress, mtime=0),
     "tar.bz2": bz2.compress,
     "tar.xz": partial(lzma.compress, preset=0),
+    "tar.zst": zstd,
+    "zst": zstd,
 }
 TOP_DIRECTORIES = {"sdist": "w-1.1/", "npm": "package/", "deb": "./", **dict.fromkeys(COMPRESSIONS, "w-1.1/")}
 SIGNATURES = (b"\x1f\x8b\x08", b"x\x9c", b"BZh91AY&SY", b"LZIP\1", b"]", b"MZ", b"MSCF", b"070701", b"#mtree")
@@ -439,6 +448,10 @@ class TarDraft:
     def hide_in_second_compression(self) -> None:
         hidden = self._write_hidden_archive()
         self.combine = lambda shown, compress: compress(tar_that_is_gzip(shown, hidden))
+
+    def hide_in_old_zstd(self) -> None:
+        hidden = tar(self._invent().write())
+        self.combine = lambda shown, _: tar_that_is_old_zstd(shown, hidden)
 
     def write(self, compress: Callable[[bytes], bytes]) -> bytes:
         blocks = [member.write() for member in (*self.required, *self.members)]

@@ -157,16 +157,19 @@ def extract_with_jar(archives: Sequence[Path], *, streaming: bool) -> list[Path 
 
 _PYTHON = f"{shlex.quote(sys.executable)} -IS -W ignore"
 _OPEN_TAR = shlex.quote("import sys, tarfile; tarfile.open(*sys.argv[1:]).extractall()")
-_BY_NAME = "case $1 in *gz) option=z mode=gz;; *.bz2) option=j mode=bz2;; *.xz) option=J mode=xz;; esac"
+_BY_NAME = """case $1 in
+    *gz) option=-z mode=gz;; *.bz2) option=-j mode=bz2;; *.xz) option=-J mode=xz;;
+    *.zst) option=--zstd mode=zst;;
+esac"""
 """Chooses the compression as a user would. Without it, a program goes by the file's first bytes."""
 TAR_PROGRAMS = {
     "GNU tar": 'tar xpf "$1"',
-    "GNU tar, by name": f'{_BY_NAME}; tar x${{option}}pf "$1"',
+    "GNU tar, by name": f'{_BY_NAME}; tar $option -xpf "$1"',
     "bsdtar": 'bsdtar xpf "$1"',
-    "bsdtar, by name": f'{_BY_NAME}; bsdtar x${{option}}pf "$1"',
+    "bsdtar, by name": f'{_BY_NAME}; bsdtar $option -xpf "$1"',
     "bsdtar, streamed": 'cat "$1" | bsdtar xpf -',
     "BusyBox": 'busybox tar xf "$1"',
-    "BusyBox, by name": f'{_BY_NAME}; busybox tar x${{option}}f "$1"',
+    "BusyBox, by name": f'{_BY_NAME}; busybox tar $option -xf "$1"',
     "tarfile": f'{_PYTHON} -m tarfile -e "$1" .',
     "tarfile, by name": f'{_BY_NAME}; {_PYTHON} -c {_OPEN_TAR} "$1" "r:$mode"',
     "tarfile, streamed": f'{_PYTHON} -c {_OPEN_TAR} "$1" "r|*"',

@@ -44,8 +44,8 @@ YARN = partial(installers.install_with_npm_client, "yarn")
 PNPM = partial(installers.install_with_npm_client, "pnpm")
 ZIP64_MEMBER = re.compile(rb"PK\x03\x04.{14}\xff{8}", re.DOTALL)
 NEEDS_UNPACKERS = pytest.mark.skipif(
-    not all(map(shutil.which, ("bsdtar", "busybox", "jar", "unzip"))),
-    reason="for lack of bsdtar, busybox, jar, or unzip",
+    not all(map(shutil.which, ("bsdtar", "busybox", "jar", "unzip", "zstd"))),
+    reason="for lack of bsdtar, busybox, jar, unzip, or zstd",
 )
 
 
@@ -150,6 +150,8 @@ def test_general_programs_unpack_only_the_listed_files_of_an_accepted_archive(
     assert holes == []
     if kind not in ("tar", "jar"):
         del successes["BusyBox"]  # Debian's build does not detect compression, so only a polyglot succeeds.
+    if kind.endswith("zst"):
+        del successes["BusyBox, by name"]  # BusyBox does not support zstd.
     assert min(successes.values()) >= wanted // 2, "a program that always fails would pass otherwise"
 
 
@@ -192,6 +194,20 @@ def test_random_archives_find_holes_without_the_check_of_the_first_header(
         monkeypatch.setattr(module, "check_tar_start", lambda _: None)
     _, holes = run_unpackers(tmp_path, islice(filter(is_accepted, generate("tar.gz")), 20))
     assert any(hole.startswith("bsdtar") and "hide_in_second_compression" in hole for hole in holes)
+
+
+@NEEDS_UNPACKERS
+@pytest.mark.parametrize(("kind", "program"), [("tar", "tarfile"), ("zst", "GNU tar, by name")])
+def test_an_old_format_of_zstd_hides_a_file_unless_the_first_name_must_use_the_bytes_of_utf_8(
+    kind: str, program: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    case = build(kind, ["hide_in_old_zstd"])
+    assert not is_accepted(case)
+
+    monkeypatch.setattr(tar_archive, "_TEXT_FIELD", re.compile(rb"[^\0-\x1f]*\0*"))
+    assert is_accepted(case)
+    _, holes = run_unpackers(tmp_path, [case])
+    assert any(hole.startswith(f"{program}, build") for hole in holes)
 
 
 def test_the_oracle_notices_a_name_that_hides_a_move(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
