@@ -54,7 +54,7 @@ def test_the_example_refuses_altered_files_approves_one_release_and_vetoes_anoth
         # The first file needs two chunks, and the first of them exceeds gRPC's default limit.
         first = org.build("1.0", "widget\n" * 700_000)
         second = org.build("1.1")
-        org.run("alice", f"request widget@1.0 {first} --reason Übergabe --yes --accept-warnings unreadable")
+        org.run("alice", f"request widget@1.0 {first} --reason Übergabe --yes")
         org.run("alice", f"request widget@1.1 {second} --yes")
         good, bad = (line.split()[0] for line in bob("list").out.splitlines())
 

@@ -10,6 +10,7 @@ from tests.ci.harness.oidc_job import found_with_job, run_job
 from tests.harness.oidc_issuer import issuing
 from tests.harness.process_org import OPERATOR, open_process_org
 from tests.harness.waiting import eventually
+from tests.signer_agent.inspection.archives import widget_archive
 from tests.signer_agent.inspection.sample_sboms import cyclonedx
 
 pytestmark = pytest.mark.slow
@@ -37,7 +38,7 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
         assert [
             (request["requester"], request["machine_signer"]) for request in team.record("1.0")["requests"]
         ] == [("alice", "pipelines")]
-        (runner / "widget-1.0.tar.gz").write_text("built again")
+        (runner / "widget-1.0.tar.gz").write_bytes(widget_archive("built again"))
         assert "quorumseal cancel widget@1.0" in run_job(team, "github", line, issuer.mint).text
 
         # A new policy interrupts the request, and the coordinator resumes it without the job.

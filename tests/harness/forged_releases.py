@@ -27,6 +27,7 @@ from tests.harness.enforcement_policies import kyverno_policy, podman_policy
 from tests.harness.expectations import wait_until
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.oci.small_image import described, small_image
+from tests.signer_agent.inspection.archives import widget_archive
 
 _SETUP: Final = """
 cp trust.json $OWN
@@ -151,7 +152,7 @@ def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Pa
 def _push(host: str, tag: str, directory: Path) -> Offer:
     """Build a file, and an image whose one layer is an empty archive."""
     directory.mkdir()
-    (directory / "widget.tar.gz").write_text(f"the bytes of widget {tag}\n")
+    (directory / "widget.tar.gz").write_bytes(widget_archive(f"the bytes of widget {tag}\n"))
     layer = compress(archive := bytes(10240), mtime=0)
     made = small_image(
         tag,

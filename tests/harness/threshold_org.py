@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from tests.harness.process_org import NEW_KEY, OPERATOR, CommandResult, ProcessOrg
 from tests.harness.waiting import eventually
+from tests.signer_agent.inspection.archives import widget_archive
 
 HOLDERS: Final = ("eng-1", "sec-1", "rel-1")
 PASSPHRASE: Final = "--passphrase-file passphrase"
@@ -125,7 +126,7 @@ class ThresholdOrg:
     def release(self, release: str, approvers: str = "bob carol") -> None:
         """Have alice request ``PRODUCT@VERSION`` with one file, and have the approvers approve it."""
         file = self.file_of(release)
-        file.write_text(f"{release}\n")
+        file.write_bytes(widget_archive(f"{release}\n"))
         self.team.run("alice", f"request {release} {file} --yes")
         for name in approvers.split():
             self.team.run(name, f"approve {release} {file} --yes")

@@ -22,6 +22,7 @@ from tests.harness.signed_elsewhere import check_no_alarm
 from tests.recovery.invariants import Invariant
 from tests.recovery.machines import OPERATOR, Machines
 from tests.recovery.model import ROLES, ROOT_THRESHOLD, Member, Model
+from tests.signer_agent.inspection.archives import widget_archive
 from tests.simulation.scenario import RandomScenario
 
 _NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase"
@@ -237,7 +238,8 @@ class RecoveryScenario:
         """Build the next version, and return its name."""
         # Names without an order avoid the warning about a repeated request that a later version overtook.
         version = f"build-{next(self.numbers)}"
-        (self.machines.directory(download_site(version)) / artifact_name(version)).write_text(version)
+        artifact = self.machines.directory(download_site(version)) / artifact_name(version)
+        artifact.write_bytes(widget_archive(version))
         return version
 
     @contextmanager

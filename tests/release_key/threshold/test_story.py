@@ -18,7 +18,7 @@ from tests.harness.process_org import THREE, ProcessOrg, demo_policy, open_proce
 from tests.harness.threshold_org import HOLDERS, PASSPHRASE, ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.release_key.consumer_commands import COSIGN_ATTESTATION, FILE, accepts, line_of, pin, recipe_with
-from tests.signer_agent.inspection.archives import entry, tar
+from tests.signer_agent.inspection.archives import entry, tar, widget_archive
 from tests.signer_agent.publisher.harness import check, serving, shell
 
 pytestmark = pytest.mark.slow
@@ -58,7 +58,7 @@ def test_standard_tools_accept_a_threshold_signature_and_refuse_other_files_imag
     acme.change_policy("policy edit policy.toml")
     public_keys = acme.set_up()
 
-    file.write_text("widget 1.0\n")
+    file.write_bytes(widget_archive("widget 1.0\n"))
     digest = push_image(team, f"{repository}:build-417")
     team.run("alice", f"request widget@1.0 {file} --image {repository}:build-417 --yes")
     for name in "bob", "carol":

@@ -4,6 +4,7 @@
 import pytest
 
 from tests.harness.process_org import ProcessOrg
+from tests.signer_agent.inspection.archives import widget_archive
 
 pytestmark = pytest.mark.slow
 
@@ -44,11 +45,11 @@ def test_a_rebuilder_approves_by_hand_only_its_own_matching_build(team: ProcessO
 
     built = builds / "widget@1.0/widget-1.0.tar.gz"
     built.parent.mkdir(parents=True)
-    built.write_text("another build\n")
+    built.write_bytes(widget_archive("another build\n"))
     assert "differs" in team.run("rebuilder", f"approve widget@1.0 {ACCEPT}", exit_code=3).text
     assert team.state("1.0") == "waiting"
 
-    built.write_text("widget 1.0\n")
+    built.write_bytes(widget_archive("widget 1.0\n"))
     (builds / "commits").mkdir()
     (builds / "commits/widget@1.0").write_text(COMMIT)
     team.run("rebuilder", "approve widget@1.0 --yes")

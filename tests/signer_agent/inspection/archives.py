@@ -61,6 +61,14 @@ def tgz(*entries: bytes) -> bytes:
     return gzip.compress(tar(*entries), 1, mtime=0)
 
 
+def widget_archive(text: str) -> bytes:
+    """Return a ``.tar.gz`` file with one text, which a review accepts without a warning.
+
+    The text is stored without compression, so that its size determines the archive's size.
+    """
+    return gzip.compress(tar(entry("widget/widget.txt", text)), 0, mtime=0)
+
+
 def zipped(files: Mapping[str, bytes | str] | Sequence[tuple[str, bytes | str]], **options: Any) -> bytes:
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, **options) as archive:

@@ -21,6 +21,7 @@ from signer_agent.releases.release_history import approved_releases
 from tests.harness.fake_clock import set_clock
 from tests.harness.process_org import TARGET, ProcessOrg, open_process_org
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+from tests.signer_agent.inspection.archives import widget_archive
 
 pytestmark = pytest.mark.slow
 
@@ -78,7 +79,7 @@ class PublisherDeployment:
         self.restart("publisher", lambda: self.restart("coordinator"))
 
     def allow(self, version: str) -> None:
-        (self.registry / "allowed" / version).write_text(f"widget {version}\n")
+        (self.registry / "allowed" / version).write_bytes(widget_archive(f"widget {version}\n"))
 
     def revoke(self, version: str) -> None:
         self.org.run("alice", f"revoke widget@{version} --reason broken --yes")
@@ -109,8 +110,8 @@ class PublisherDeployment:
             return False
         return not any(delivery.due and delivery.due <= at for delivery in deliveries)
 
-    def served(self) -> dict[str, str]:
-        return {file.name: file.read_text() for file in (self.registry / "served").iterdir()}
+    def served(self) -> dict[str, bytes]:
+        return {file.name: file.read_bytes() for file in (self.registry / "served").iterdir()}
 
 
 @pytest.fixture
@@ -144,7 +145,7 @@ def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_deliv
     assert "widget-pypi pypi:widget" in shown
     assert "Under the current policy" not in shown
     eventually(lambda: team.states("1.0") == {"1.0": "delivered"})
-    assert team.served() == {"1.0": "widget 1.0\n"}
+    assert team.served() == {"1.0": widget_archive("widget 1.0\n")}
     assert "already been delivered" in org.run("bob", "publish widget@1.0 --yes").text
 
     team.revoke("1.0")
@@ -235,6 +236,6 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
             assert f"quorumseal publish widget@{version}" in shown
             org.run("bob", f"publish widget@{version} --yes")
     eventually(lambda: {*team.states(*valid).values()} <= {"delivered"})
-    assert team.served() == {version: f"widget {version}\n" for version in valid}
+    assert team.served() == {version: widget_archive(f"widget {version}\n") for version in valid}
     assert not (team.registry / "forbidden").exists()
     assert "Traceback" not in (org.computer("publisher") / "output").read_text()

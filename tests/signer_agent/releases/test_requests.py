@@ -28,6 +28,7 @@ from tests.harness.documents import (
 )
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
 from tests.harness.keys import key
+from tests.signer_agent.inspection.archives import widget_archive
 from tests.signer_agent.inspection.sample_sboms import cyclonedx
 
 pytestmark = pytest.mark.slow
@@ -53,6 +54,7 @@ def test_an_emergencys_screen_says_if_the_requester_does_not_count_and_then_advi
     people: CliOrg, requester_counts: bool
 ) -> None:
     people.org.change(rules=tuple(replace(old, requester_counts=requester_counts) for old in POLICY.rules))
+    people.build(widget_archive("widget"))
 
     text = people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Outage", "yes").text
 
@@ -66,6 +68,7 @@ def test_a_requester_who_chooses_not_to_approve_is_not_advised_to_read_a_diff(
     people: CliOrg, command: str
 ) -> None:
     people.org.change(rules=tuple(replace(old, requester_counts=True) for old in POLICY.rules))
+    people.build(widget_archive("widget"))
 
     text = people.run("alice", f"{command} widget@1.0 {ARTIFACT} --reason Outage --no-approve", "yes").text
 

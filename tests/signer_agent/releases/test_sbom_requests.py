@@ -13,6 +13,7 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, MINUTE, names, need, rule, signer, subject
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
 from tests.harness.publishers import PYPI, with_targets
+from tests.signer_agent.inspection.archives import widget_archive
 from tests.signer_agent.inspection.releases import package
 from tests.signer_agent.inspection.sample_sboms import cyclonedx, spdx
 
@@ -91,6 +92,8 @@ def test_a_script_downloads_a_required_sbom_of_5_mb_and_sees_the_added_component
     components = [f"component-{number}@1" for number in range(56_000)]
     assert len(cyclonedx(*components)) > 5_000_000
 
+    archive = widget_archive("widget")
+    people.build(archive)
     shown = ""
     for version, added in {"1.0": [], "1.1": ["new@1"]}.items():
         people.build(cyclonedx(*components, *added), "sbom.json")
@@ -99,7 +102,7 @@ def test_a_script_downloads_a_required_sbom_of_5_mb_and_sees_the_added_component
     assert "» 1 added component, according to rita's SBOM │ npm/new 1" in shown
     assert "The SBOM was downloaded" in shown
 
-    people.org.submit_request(version="1.2", artifacts=(subject(),))
+    people.org.submit_request(version="1.2", artifacts=(subject(content=archive),))
     refused = people.refused("alice", "approve widget@1.2 --yes --check sbom --accept-warnings sbom-missing")
     assert refused.code == "decision.checks"
 
@@ -189,6 +192,7 @@ def test_an_emergency_needs_no_sbom_if_its_regular_request_waives_it(people: Cli
 @pytest.mark.inspected
 @pytest.mark.policy(rules=(NEEDS_SBOM, EMERGENCY), **SHORT_WINDOW)
 def test_an_emergency_with_a_required_sbom_is_ratified(people: CliOrg) -> None:
+    people.build(widget_archive("widget"))
     people.build(cyclonedx("a@1"), NAME)
     ship_emergency(people, f"--sbom {NAME}")
 
