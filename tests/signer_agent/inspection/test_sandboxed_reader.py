@@ -335,7 +335,7 @@ def test_a_file_that_is_hidden_with_the_signatures_of_an_android_app_is_refused(
 
 def test_a_tgz_file_that_is_compressed_with_xz_is_refused() -> None:
     """npm looks for headers in the bytes that xz has left unpacked."""
-    assert "does not match the file name" in read(lzma.compress(NPM), "w.tgz").incomplete
+    assert "has xz compression, despite its name" in read(lzma.compress(NPM), "w.tgz").incomplete
 
 
 @pytest.mark.parametrize(
