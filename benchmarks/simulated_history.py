@@ -50,7 +50,6 @@ from quorumseal.statements.policy_settings import PolicySettings
 from signer_agent.replica.replica import Replica
 from tests.harness.documents import DAY, HOUR, MINUTE, names, request, subject
 from tests.harness.keys import key, secret
-from tests.signer_agent.inspection.archives import widget_archive
 
 PRODUCTS: Final = ("widget", "gadget", "firmware", "installer")
 ROLES: Final = ("engineering", "security", "release")
@@ -134,7 +133,8 @@ def sign_ceremony(
 ) -> list[Signed]:
     """Sign a request by the first of the people, and an approval by each of the others, in ``ROLES``."""
     product, _, version = release.partition("@")
-    artifact = subject(f"{product}-{version}.tar.gz", widget_archive(f"{product} {version}\n"))
+    # The history stores no files, and an archive would get a warning without the previous release's file.
+    artifact = subject(f"{product}-{version}.txt", f"{product} {version}\n".encode())
     fields = {"product": product, "version": version, "artifacts": (artifact,)}
     notes = RequestNotes(deadline=at + 3 * DAY).to_json()
     sent_request = request(people[0], policy, at, action, notes=notes, **fields)

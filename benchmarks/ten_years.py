@@ -133,7 +133,7 @@ class GeneratedHistory:
         """Submit the next release to the running coordinator, with every approval except carol's.
 
         Returns:
-            The release's name. Its file is on every computer.
+            The release's name. Its file is on the veteran's computer.
         """
         with closing(Storage(self.settings.database, "acme")) as storage, storage.reading() as transaction:
             version = f"{transaction.size}.0"  # This is higher than every earlier version.
@@ -144,7 +144,7 @@ class GeneratedHistory:
         ) as link:
             for statement in sign_ceremony(policy, f"widget@{version}", ("dan", "alice", "bob"), at):
                 link.submit(*statement)
-        self.team.build(version)
+        (self.team.computer(VETERAN) / f"widget-{version}.txt").write_text(f"widget {version}\n")
         return f"widget@{version}"
 
     def _record_sizes(self, batch: Batch) -> None:

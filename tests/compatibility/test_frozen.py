@@ -130,7 +130,8 @@ def test_a_saved_coordinator_and_agent_home_can_finish_the_open_release(
 ) -> None:
     thaw(upgradable, team)
     shutil.copytree(upgradable / "consumer", team.computer("consumer"), dirs_exist_ok=True)
-    team.build("1.2")
+    for version in "1.0", "1.2":  # The review compares the open release with the last valid one.
+        team.copy_to("carol", upgradable / f"consumer/widget-{version}.tar.gz")
     set_clock(team, soon_after(upgradable) - datetime.now(UTC))
     record = team.run(
         "carol", f"show widget@1.1 --from {upgradable / 'log.transfer'} --json", exit_code=None

@@ -12,7 +12,7 @@ from tests.recovery.organization import RecoveryScenario, artifact_name
 _TARGET: Final = """
 [targets.{name}]
 product = "widget"
-files = ["widget-{{version}}.tar.gz"]
+files = ["widget-{{version}}.txt"]
 publisher = "publisher"
 """
 

@@ -9,7 +9,6 @@ from tests.recovery.model import Expectation, Member
 from tests.recovery.organization import CONSUMER, RecoveryScenario, artifact_name
 from tests.recovery.restores import check_new_log_adopted, collect_copies
 from tests.recovery.split_views import HOSTILE_BACKUP, VETO_REASON, SplitView, Stop, confirm_all_stops
-from tests.signer_agent.inspection.archives import widget_archive
 
 _PROMISE: Final = Invariant.NOTHING_IS_DISCARDED_SILENTLY
 
@@ -137,7 +136,7 @@ def _check_veto_is_shown(organization: RecoveryScenario, version: str, vetoer: M
     )
     artifact = artifact_name(version)
     for member in requester, approver:
-        (organization.machines.directory(member.laptop) / artifact).write_bytes(widget_archive("changed"))
+        (organization.machines.directory(member.laptop) / artifact).write_text("changed")
 
     organization.run(requester, f"request widget@{version} {artifact} --no-approve", types_yes=True)
     answer = organization.attempt(approver, f"approve widget@{version} {artifact} --yes")
