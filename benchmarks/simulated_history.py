@@ -133,7 +133,8 @@ def sign_ceremony(
 ) -> list[Signed]:
     """Sign a request by the first of the people, and an approval by each of the others, in ``ROLES``."""
     product, _, version = release.partition("@")
-    artifact = subject(f"{product}-{version}.tar.gz", f"{product} {version}\n".encode())
+    # The history stores no files, and an archive would get a warning without the previous release's file.
+    artifact = subject(f"{product}-{version}.txt", f"{product} {version}\n".encode())
     fields = {"product": product, "version": version, "artifacts": (artifact,)}
     notes = RequestNotes(deadline=at + 3 * DAY).to_json()
     sent_request = request(people[0], policy, at, action, notes=notes, **fields)
