@@ -103,14 +103,33 @@ def wrap(text: str, width: int, *, mark: str = QUOTE_BAR) -> list[str]:
 
         if line:
             lines.append(line)
-        first, *rest = break_word(word, width)
-        if rest and _QUOTED.search(word):
-            rest = [mark + part for part in break_word("".join(rest), width - len(mark))]
-        *full_lines, line = first, *rest
+        if _QUOTED.search(word):
+            *full_lines, line = _break_quotation(word, width, mark)
+        else:
+            *full_lines, line = break_word(word, width)
         lines += full_lines
 
     if line or not lines:
         lines.append(line)
+    return lines
+
+
+def _break_quotation(quotation: str, width: int, mark: str) -> list[str]:
+    """Break a quotation between its words where possible, and start each further line with ``mark``."""
+    lines: list[str] = []
+    rest = quotation
+    while rest:
+        lead = mark if lines else ""
+        # Only the start of the text is measured, or else a long quotation would take quadratic time.
+        part = break_word(rest[: 4 * width], width - len(lead))[0]
+        whole_words = rest[: len(part) + 1].rpartition(" ")[0]
+
+        if part != rest and whole_words:
+            lines.append(lead + whole_words)
+            rest = rest[len(whole_words) + 1 :]
+        else:
+            lines.append(lead + part)
+            rest = rest[len(part) :]
     return lines
 
 
