@@ -174,6 +174,26 @@ def find_compression(first_bytes: bytes) -> str:
     return ""
 
 
+def may_be_lzma(first_bytes: bytes) -> bool:
+    """Return whether data could be in the LZMA format, which preceded xz.
+
+    That format has no magic number, so programs such as Python's ``tarfile`` try to decompress the data. They
+    skip empty streams, and a run of zeros is one. The data is harmless only if that fails before any output.
+    """
+    rest = first_bytes
+    while rest:
+        decompressor = lzma.LZMADecompressor(lzma.FORMAT_AUTO)
+        try:
+            output = decompressor.decompress(rest, max_length=1)
+        except lzma.LZMAError:
+            return False
+
+        if output or not decompressor.eof:
+            return True
+        rest = decompressor.unused_data
+    return True
+
+
 def _decompressor(compression: str) -> _Decompressor:
     if compression == ".gz":
         return _Deflate(31)

@@ -80,3 +80,18 @@ def tar_that_is_old_zstd(shown: bytes, hidden: bytes) -> bytes:
     prefixes = (b"\x80" * count + bytes([last]) for count in range(155) for last in range(0x80, 0x100))
     candidates = (with_field(header, 345, prefix) for prefix in prefixes)
     return next(start for start in candidates if _signed_sum(start[shift:]) == 0) + shown
+
+
+def tar_that_is_lzma() -> bytes:
+    """Return an archive of the link ``d``, in which Python's ``tarfile`` finds the file ``a.py`` instead.
+
+    The name and its zeros are empty LZMA streams. A random search found the stream that follows them, which
+    also has to be a checksum and a link.
+    """
+    checksum_and_link = b"30016 \x00\x002sajG+GcmOT^OB@CF$5FKwkTbqCYoxbHt@!.P3f"
+    rest_of_stream = bytes.fromhex(
+        "f27c19adbbf2852965ecb42112cb2e0d709360098cd2569b79b36fd080db5e"
+        "592f0eca892fe7defcdcdebce489ed59729f75c2eab09722edf856701c9673"
+    )
+    start = b"d".ljust(116, b"\0") + b"1".ljust(32, b"\0") + checksum_and_link.ljust(117, b"\0")
+    return (start + rest_of_stream).ljust(10_240, b"\0")
