@@ -33,7 +33,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.vetoes import late_vetoes
+from quorumseal.replay.vetoes import late_vetoes, omitted_vetoes
 from quorumseal.rules.delivery import NOT_YET_SERVED, DeliveryReason, DeliveryState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.termination import with_signed_end
@@ -153,6 +153,18 @@ class ReleaseEvents:
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
         elif verdict.state is ReleaseState.APPROVED:
             yield from self._draw_approved()
+        elif self._main.vetoed_by:
+            yield from self._draw_veto()
+
+    def _draw_veto(self) -> Iterator[Notification]:
+        """Tell everyone of a veto that found no open request, and that no request's ending announces."""
+        veto = omitted_vetoes(self._ceremony.request, self._history)[0]
+        endings = (request.ended_at for request in self._record.requests if request.is_ended_by_veto)
+        if any(ended_at is None or ended_at >= veto.at for ended_at in endings):
+            return
+
+        notice = self._status_notice("vetoed", f"Vetoed: {self._name}", VETO_REASON_HINT, at=veto.at)
+        yield replace(notice, about=veto.digest, to=everybody(self._state))
 
     def _draw_requests(self) -> Iterator[Notification]:
         ended = [

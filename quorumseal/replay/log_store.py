@@ -78,6 +78,19 @@ class LogHistory(Protocol):
         """
 
 
+class EarlierHistory(Frozen):
+    """A ``LogHistory`` as it was before the entry at the position ``end`` was stored."""
+
+    history: LogHistory
+    end: int
+
+    def find(
+        self, index_key: str, *, newest: int | None = None, before: int | None = None
+    ) -> Sequence[StoredEntry]:
+        end = self.end if before is None else min(before, self.end)
+        return self.history.find(index_key, newest=newest, before=end)
+
+
 def find_backward(
     history: LogHistory, index_key: str, *, after: int = -1, before: int | None = None
 ) -> Iterator[StoredEntry]:

@@ -22,15 +22,10 @@ from datetime import datetime
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import (
-    CeremonyState,
-    EndReason,
-    ceremonies_of,
-    requester_keys,
-)
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, requester_keys
 from quorumseal.replay.log_state import Interruption, LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.rules.termination import find_covering_stop, with_signed_end
+from quorumseal.rules.termination import find_covering_stop, find_signed_end
 from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
 
@@ -129,7 +124,8 @@ def _is_achieved(attempt: CeremonyState, ceremonies: Sequence[CeremonyState], hi
 
 def _is_still_wanted(attempt: CeremonyState, state: LogState, history: LogHistory) -> bool:
     request = attempt.request
-    if with_signed_end(attempt, state, history).ending in (EndReason.REJECTED, EndReason.CANCELED):
+    # An objection ends the work even if the request had already ended for another reason.
+    if find_signed_end(attempt, history, state.distrusted):
         return False
     if not attempt.opening.value.request_is_valid or _is_discredited(attempt, state, history):
         return False

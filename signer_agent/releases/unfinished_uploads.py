@@ -13,6 +13,7 @@ from pathlib import Path
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.statements import Request
+from quorumseal.rules.termination import find_signed_end
 from quorumseal.system.files import on_os_error, remove_file, replace_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -85,7 +86,9 @@ def _is_needed(agent: Agent, release: ReleaseId, files: str, *, since: int) -> b
     """Return whether a request for these files is open, and none has ended since a position in the log."""
     is_open = False
     for ceremony in agent.ceremonies(*release):
-        if digest_files(ceremony.request) != files or ceremony.is_interrupted:
+        if digest_files(ceremony.request) != files:
+            continue
+        if ceremony.is_interrupted and not find_signed_end(ceremony, agent.history, agent.state.distrusted):
             continue
         if ceremony.ending is None:
             is_open = True

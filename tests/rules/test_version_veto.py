@@ -7,12 +7,13 @@ import pytest
 
 from quorumseal.kernel.policy import Action, RevokedKey
 from quorumseal.kernel.statements import Request
-from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.record.release_record import ReleaseState
+from quorumseal.replay.ceremony_state import EndReason, ceremonies_of
 from quorumseal.replay.discards import History, find_losses
 from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.rules.admission import MAX_VETOES_PER_DAY
-from quorumseal.rules.termination import with_signed_end
-from quorumseal.rules.work import list_interrupted_work
+from quorumseal.rules.termination import find_signed_end, with_signed_end
+from quorumseal.rules.work import find_abandoned_work, list_interrupted_work
 from tests.harness.agents import branch_of, code_of
 from tests.harness.documents import DAY, signer
 from tests.harness.in_memory_org import InMemoryOrg
@@ -97,7 +98,7 @@ def test_a_thief_can_neither_flood_the_log_nor_use_up_the_veto_of_a_request() ->
     interrupted = org.submit_request()
     org.change()
     org.veto()
-    assert signed_end(org, interrupted) is EndReason.REJECTED
+    assert find_signed_end(org.ceremony_state_of(interrupted), org.store, frozenset()) is EndReason.REJECTED
 
     org.wait(DAY)
     assert code_of(org.veto) is None
@@ -160,6 +161,63 @@ def test_an_invented_ending_is_unexplained(claim: str) -> None:
     org.force("abort", {"ending": claim}, request)
 
     assert signed_end(org, request) is EndReason.UNEXPLAINED
+
+
+@pytest.mark.parametrize("form", ["veto", "rejection"])
+@pytest.mark.parametrize("ending", [EndReason.EXPIRED, EndReason.VOID, EndReason.UNEXPLAINED])
+def test_a_later_veto_ends_the_work_but_does_not_change_how_a_request_ended(
+    ending: EndReason, form: str
+) -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+    if ending is EndReason.EXPIRED:
+        org.wait(4 * DAY)
+    elif ending is EndReason.VOID:
+        org.change()
+    else:
+        org.force("abort", {"ending": "rejected"}, request)
+
+    if form == "veto":
+        org.veto("carol")
+    else:
+        org.reject(org.submit_request("alice"), "carol")
+
+    assert signed_end(org, request) is ending
+    assert org.record().request(request.digest).ended_by == ()
+    assert org.record().verdict.state is ReleaseState.REJECTED
+    assert find_abandoned_work(ceremonies_of(org.store, "widget", "1.0"), org.state, org.store) == []
+
+
+@pytest.mark.parametrize("claim", ["expired", "void", "superseded", "cancelled"])
+def test_a_veto_before_the_ending_decides_it_whatever_the_coordinator_wrote(claim: str) -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+    org.force("note", org.signed_veto("carol").to_json())
+    org.force("abort", {"ending": claim}, request)
+
+    org.veto("dan")
+
+    assert signed_end(org, request) is EndReason.REJECTED
+    assert org.record().request(request.digest).ended_by == ("carol",)
+    assert org.record().request(request.digest).is_ended_by_veto
+    assert "The request was rejected" in [event.description for event in org.record().timeline]
+
+
+@pytest.mark.parametrize("event", ["veto", "cancellation", "block"])
+def test_an_emergency_keeps_its_ending_if_its_regular_request_is_stopped_later(event: str) -> None:
+    org = InMemoryOrg()
+    regular = org.submit_request()
+    emergency = org.escalate(regular)
+    org.force("abort", {"ending": "no_room"}, emergency)
+
+    if event == "veto":
+        org.reject(regular, "carol")
+    elif event == "cancellation":
+        org.cancel(regular, "rita")
+    else:
+        org.block("rita", "rita")
+
+    assert signed_end(org, emergency) is EndReason.NO_ROOM
 
 
 def test_honest_endings_are_kept() -> None:

@@ -39,7 +39,7 @@ OTHER_FUNCTIONS: Final = {
     "These load what was stored earlier": "read_snapshot locate_inherited load_policy",
     "These serve other calls": "read_record _read_token _read_wait _release_keys _state GetInvitation",
     "These receive neither a statement nor a policy": "PutArtifact PollSigningTask",
-    "These choose the ending that a screen shows": "checked_ending _find_signed_end",
+    "These choose the ending that a screen shows": "with_signed_end _unsigned_ending find_signed_end",
 }
 """The functions in those modules that do not decide about a statement, a policy, or an ending."""
 

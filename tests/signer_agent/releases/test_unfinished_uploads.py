@@ -88,3 +88,13 @@ def test_an_approver_is_told_to_ask_for_the_upload(people: CliOrg) -> None:
     text = people.refused("alice", "approve widget@1.0 --yes").text
     assert "Ask the requester to upload them" in text
     assert "--accept-warnings" not in text
+
+
+@pytest.mark.parametrize("line", [REQUEST, EMERGENCY])
+def test_nobody_is_told_to_finish_a_request_that_was_interrupted_and_then_vetoed(
+    people: CliOrg, line: str
+) -> None:
+    interrupt(people, line, "put_artifact")
+    people.org.change()
+    people.org.veto()
+    assert upload_commands(people) == []
