@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Request
-from quorumseal.record.finding_types import Finding, unchecked, warning
+from quorumseal.record.finding_types import NOT_APPROVED_BY_YOU, Finding, unchecked, warning
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.version_conflicts import has_same_terms, is_outdated_for_release_key
@@ -19,7 +19,6 @@ from quorumseal.statements.policy_settings import settings_of
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.releases.release_history import approved_releases
-from signer_agent.review.log_findings import NOT_APPROVED_BY_YOU
 from signer_agent.signing.statements import now
 
 
