@@ -95,5 +95,5 @@ def test_nobody_is_advised_to_resume_a_request_that_was_vetoed_after_a_policy_ch
     org.change()
     org.veto()
 
-    assert notifier.dispatch(HOUR)["widget 1.0 was rejected by carol"] == EVERYBODY
+    assert notifier.dispatch(HOUR)["Vetoed: widget 1.0"] == EVERYBODY
     assert "quorumseal request" not in repr(notifier.inbox.messages)
