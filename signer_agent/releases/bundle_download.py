@@ -55,18 +55,21 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
     return _download(agent, ceremony)
 
 
-def _check_policy_witnessed(agent: Agent) -> None:
-    """Name the witnesses who must cosign the active policy before a status file can have it."""
+def list_awaited_witnesses(agent: Agent) -> list[str]:
+    """Return the witnesses who must cosign the active policy before a status file can have it."""
     state = agent.state
     witnessed = find_witnessed_status(state, agent.history)
     if witnessed and witnessed.entry.policy == state.policy.digest:
-        return
+        return []
 
     # A new witness cosigns only after the earlier ones.
     names = [witness.name for witness in state.policy.log.witnesses]
     absent = [name for name in names if state.needs_cosignature_from(name)]
-    awaited = [witness_owner(name) for name in absent if not state.witnesses_awaited_by(name)]
-    if awaited:
+    return [witness_owner(name) for name in absent if not state.witnesses_awaited_by(name)]
+
+
+def _check_policy_witnessed(agent: Agent) -> None:
+    if awaited := list_awaited_witnesses(agent):
         raise UserFacingError(
             "status.missing",
             "Nothing was written, because too few witnesses have cosigned the active policy",

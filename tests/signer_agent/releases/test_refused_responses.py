@@ -13,7 +13,7 @@ from quorumseal.rules.state_machine import CoordinatorStateMachine
 from tests.harness.agents import FakeTransport, branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, names
-from tests.harness.in_memory_org import POLICY
+from tests.harness.in_memory_org import POLICY, witnessed_log
 
 pytestmark = pytest.mark.slow
 
@@ -170,3 +170,15 @@ def test_wait_confirms_nothing_while_the_log_lacks_one_of_the_signers_statements
     people.run("alice", "approve widget@1.0 --yes", exit_code=None)
 
     assert people.run("alice", "wait --confirmed --timeout 0", exit_code=None).code == "log.withheld"
+
+
+def test_wait_calls_no_bundle_ready_until_enough_witnesses_have_cosigned_a_new_policy(people: CliOrg) -> None:
+    people.org.release()
+    people.org.change(log=witnessed_log(threshold=2))
+    people.refused("alice", "fetch widget@1.0", exit_code=7)
+
+    waiting = people.run("alice", "wait widget@1.0 --timeout 1s", exit_code=5)
+    assert "Its bundle will be ready as soon as a witness cosigns the log." in waiting.text
+
+    assert "its bundle is ready" in people.run("bob", "wait widget@1.0 --timeout 1s").text
+    people.run("alice", "fetch widget@1.0")
