@@ -452,3 +452,14 @@ def test_a_request_has_only_the_files_that_it_lists() -> None:
 
     assert request.has_file(subject().digest.sha256)
     assert not request.has_file(bytes(32))
+
+
+def test_a_later_veto_does_not_count_as_having_ended_a_request() -> None:
+    org = InMemoryOrg()
+    interrupted = org.submit_request()
+    org.change()
+    vetoed = org.reject(org.submit_request(), "carol")
+
+    assert org.record().request(interrupted.digest).vetoed_by == ("carol",)
+    assert not org.record().request(interrupted.digest).is_ended_by_veto
+    assert org.record().request(vetoed.digest).is_ended_by_veto
