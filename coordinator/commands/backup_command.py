@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The ``quorumseal coordinator backup`` command, which copies the database to a file."""
 
-import os
 import sys
 from argparse import ArgumentParser
 from datetime import UTC, datetime
@@ -38,7 +37,7 @@ def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         settings = read_settings(directory)
         file = Path(options.file)
-        if os.path.isdir(file):  # noqa: PTH112 - pathlib raises an error if permission is denied
+        if file.is_dir():
             file /= f"{settings.organization}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
 
         tip = write_backup(settings.database, file, settings.organization)

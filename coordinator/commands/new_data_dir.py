@@ -35,7 +35,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.keys.key_loader import create_key_file
 from quorumseal.rpc.addresses import host_of, is_loopback
 from quorumseal.rpc.invitations import SERVER_NAME
-from quorumseal.system.files import on_os_error, write_private_file
+from quorumseal.system.files import is_present, on_os_error, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 
 _DATABASE: Final = "coordinator.db"
@@ -106,7 +106,7 @@ def making_directory(
 ) -> Iterator[CoordinatorSettings]:
     """Create the keys and the settings file, and yield the settings. If the block fails, delete the files."""
     address, listen = _choose_addresses(layout)
-    taken = [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]
+    taken = [name for name in _OWN_FILES if is_present(directory.path / name)]
     if taken:
         reason = f"{shell_quote(str(directory.path / taken[0]))} already exists, and will not be overwritten"
         raise UserFacingError(

@@ -27,7 +27,7 @@ from coordinator.storage.storage import Storage, Transaction, read_version
 from coordinator.storage.tables import VERSION
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.system.files import on_os_error
+from quorumseal.system.files import is_present, on_os_error
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 _SIDE_FILE_SUFFIXES: Final = ("-wal", "-shm", "-journal")
@@ -48,7 +48,7 @@ def is_backup(file: Path) -> bool:
 
 def write_backup(database: str, file: Path, organization: str, *, replace: bool = False) -> LogTip | None:
     """Write a validated backup to a file, and return its log tip. The coordinator can keep running."""
-    if file.exists() and not replace:
+    if is_present(file) and not replace:
         raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
 
     is_older = read_version(database, organization) < VERSION
@@ -179,9 +179,9 @@ def _mark_as_copy(draft: Path) -> None:
 def _move_aside(target: Path) -> str | None:
     """Rename a database and its journal files. SQLite would apply a leftover journal to the new database."""
     names = (f"{target}.before-{number}" for number in count(1))
-    new_path = next(name for name in names if not Path(name).exists())
+    new_path = next(name for name in names if not is_present(name))
 
-    existed = target.exists()
+    existed = is_present(target)
     for suffix in (*_SIDE_FILE_SUFFIXES, ""):
         with suppress(FileNotFoundError):
             Path(f"{target}{suffix}").rename(f"{new_path}{suffix}")

@@ -28,7 +28,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rpc.addresses import host_of
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import is_present, replace_file
 from quorumseal.system.settings import check_owner, edit_settings, reading_settings
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -188,7 +188,7 @@ class CoordinatorSettings(Frozen):
     def is_missing(self, log_key: str) -> bool:
         """Return whether a ``log_key`` value refers to a file that does not exist."""
         source = self.source_of(log_key)
-        return not source.startswith(SSH_AGENT) and not os.path.lexists(source)
+        return not source.startswith(SSH_AGENT) and not is_present(source)
 
     def _load[T](self, log_key: str, read: Callable[[str], T]) -> T:
         """Read a log key with ``read``, and tell the operator what to do if the key is lost or damaged."""
@@ -221,7 +221,7 @@ class CoordinatorSettings(Frozen):
 
 def read_settings(directory: DataDirectory) -> CoordinatorSettings:
     """Read and validate the ``coordinator.toml`` in a data directory."""
-    if _lacks_settings_file(directory):
+    if not is_present(directory.settings_file):
         reason = f"{shell_quote(str(directory.path))} is not a coordinator's data directory"
         next_step = 'Specify one with --data-dir. To create one, see "quorumseal coordinator init --help".'
         raise UserFacingError("usage.settings", reason, next_step)
@@ -230,13 +230,6 @@ def read_settings(directory: DataDirectory) -> CoordinatorSettings:
     artifacts = _read_artifact_settings(directory, buckets.get("artifacts"))
     with reading_settings(directory.settings_file) as fields:
         return _read(fields, directory, artifacts, buckets)
-
-
-def _lacks_settings_file(directory: DataDirectory) -> bool:
-    """Return whether the settings file is really absent, and not just hidden by a lack of permission."""
-    if os.path.lexists(directory.settings_file):
-        return False
-    return os.access(directory.path, os.X_OK) or not os.path.lexists(directory.path)
 
 
 def _read_artifact_settings(directory: DataDirectory, bucket: BucketSettings | None) -> ArtifactSettings:

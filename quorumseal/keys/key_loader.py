@@ -42,6 +42,7 @@ from quorumseal.proofs.signatures.keys import (
     PublicKey,
 )
 from quorumseal.proofs.signatures.mldsa44 import SEED_BYTES
+from quorumseal.system.files import is_present
 from quorumseal.terminal.untrusted_text import shell_quote
 
 SSH_AGENT: Final = "ssh-agent:"
@@ -168,7 +169,7 @@ def add_second_key(source: str, directory: Path) -> str:
     first = source.removeprefix(f"{directory}{os.sep}")
     stem = sha256(public.spki + os.fsencode(first)).hexdigest()[:12]
     path = str(directory / (stem + SECOND_KEY_SUFFIX))
-    if not os.path.lexists(path):
+    if not is_present(path):
         write_second_key_file(path, first, _new_second_key())
     return path
 

@@ -14,7 +14,7 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.platforms.files import find_foreign_part
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
-from quorumseal.system.files import read_bytes
+from quorumseal.system.files import is_present, read_bytes
 from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.toml_settings import parse_toml
@@ -87,7 +87,7 @@ def edit_settings(file: Path, changes: Mapping[str, object]) -> str:
 
     current = {}
     document = tomlkit.document()
-    if file.exists():
+    if is_present(file):
         current = read_all_settings(file)
         document = tomlkit.parse(read_bytes(str(file), _MAX_SETTINGS_BYTES))
 

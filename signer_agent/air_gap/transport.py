@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replaces the network connection with transfer files, for an agent on an air-gapped computer."""
 
-import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NoReturn
 
@@ -21,6 +20,7 @@ from quorumseal.rpc.transfer_files import (
 from quorumseal.rpc.transport import ArtifactChunk, LogPage, PendingPolicyChanges, PublishedRelease
 from quorumseal.rules.proposal_document import Proposal
 from quorumseal.statements.attachments import Attachment
+from quorumseal.system.files import is_present
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.replica.attachments import select_attachments
 
@@ -143,7 +143,7 @@ class OfflineTransport:
         if self.out is None:
             reason = "Nothing was signed, because --from requires an output file for the signature"
             raise UserFacingError("usage.arguments", reason, "Add --out signed.transfer to the command.")
-        if not os.path.lexists(self.out):
+        if not is_present(self.out):
             return self.out, []
 
         items: list[Item] = []

@@ -17,7 +17,15 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.rpc.transport import COMMAND_SECONDS, CoordinatorTimeBudget
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.system.files import on_os_error, read_bytes, remove_file, replace_file, write_private_file
+from quorumseal.system.files import (
+    is_present,
+    list_directory,
+    on_os_error,
+    read_bytes,
+    remove_file,
+    replace_file,
+    write_private_file,
+)
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -109,7 +117,7 @@ def prepare_home(
         settings = replace(settings, key=chosen.source)
     settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
 
-    if earlier is None and not os.path.lexists(settings.agent_key):
+    if earlier is None and not is_present(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
 
     if is_new_server and not home.has_ever_trusted:
@@ -124,9 +132,9 @@ def _move_replica_aside(home: AgentHome) -> None:
     aside = Path(find_unused_path(str(home.directory / "unconfirmed")))
     problem = f"Cannot move the unconfirmed log to {shell_quote(str(aside))}"
     with on_os_error(problem, "Specify another directory with --home.", code="usage.home"):
-        for file in list(home.directory.glob(_REPLICA_FILES)):
+        for name in list_directory(home.directory, _REPLICA_FILES):
             aside.mkdir(mode=0o700, exist_ok=True)
-            file.rename(aside / file.name)
+            (home.directory / name).rename(aside / name)
 
 
 @contextmanager
@@ -137,7 +145,8 @@ def undoing_refused_enrollment(home: AgentHome, invitation: Invitation, patterns
     """
 
     def matching() -> set[Path]:
-        return {path for pattern in patterns.split() for path in home.directory.glob(pattern)}
+        names = (name for pattern in patterns.split() for name in list_directory(home.directory, pattern))
+        return {home.directory / name for name in names}
 
     before = matching()
     had_directory = home.directory.exists()
@@ -206,12 +215,12 @@ def record_enrollment(agent: Agent, invitation: Invitation) -> None:
 def is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
     marker = str(home.directory / _ENROLLED)
     voucher = Key.of(invitation.key.public)
-    return os.path.lexists(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode()
+    return is_present(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode()
 
 
 def has_enrolled(home: AgentHome) -> bool:
     """Return whether the keys in an agent home directory have been sent to the coordinator."""
-    return os.path.lexists(home.directory / _ENROLLED) or home.read_trust() is not None
+    return is_present(home.directory / _ENROLLED) or home.read_trust() is not None
 
 
 def own_keys(agent: Agent) -> tuple[Key, ...]:

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Selects an existing signing key or creates a new one, for ``join`` and ``key rotate``."""
 
-import os
 from argparse import ArgumentParser
 from collections.abc import Iterable
 from contextlib import suppress
@@ -25,6 +24,7 @@ from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_pay
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Enrollment
+from quorumseal.system.files import is_present
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -120,7 +120,7 @@ def choose_key(choice: KeyOptions, new_file: Path, screen: Screen, *, yes: bool)
 
 def make_key(choice: KeyOptions, file: Path) -> ChosenKey:
     """Create a key file. An existing file is reused, because an earlier run may have enrolled its key."""
-    if os.path.lexists(file):
+    if is_present(file):
         return ChosenKey(str(file))
     made = create_key_file(str(file), _new_passphrase(choice), is_hybrid=not choice.is_classical)
     return ChosenKey(str(file), made)

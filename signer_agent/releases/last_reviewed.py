@@ -17,7 +17,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
-from quorumseal.system.files import on_os_error, replace_file
+from quorumseal.system.files import is_present, on_os_error, replace_file
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId
 
@@ -67,7 +67,7 @@ def digest_files(request: Request) -> str:
 
 def _read_seen(context: CommandContext, request: Request) -> list[str]:
     file = _file_of(context, ReleaseId.of(request), _FILES)
-    return file.read_text().split() if file.exists() else []
+    return file.read_text().split() if is_present(file) else []
 
 
 def _write(file: Path, text: str) -> None:

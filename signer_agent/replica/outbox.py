@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Protocol
 
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Request, Statement
@@ -29,6 +29,7 @@ from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import KeyBlock, Objection, Receipt, Veto, attachments_of
+from quorumseal.system.files import is_present
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
 from signer_agent.replica.own_requests import forget_logged_request, remember_request
 from signer_agent.replica.own_stops import (
@@ -203,7 +204,11 @@ class Outbox:
     def _is_given_up(self, statement: Statement) -> bool:
         if not isinstance(statement, Objection):
             return False
-        return not stop_file(self._database.home, statement.digest).exists()
+
+        try:
+            return not is_present(stop_file(self._database.home, statement.digest))
+        except UserFacingError:  # The objection is still sent. ``Agent.lost_objections`` reports the error.
+            return False
 
     def describe(self, item: OutboxItem) -> str:
         """Return a short description of a statement, such as ``approval of widget 1.0``."""

@@ -14,7 +14,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import list_directory, reading_stored, replace_file
 from signer_agent.home.home import AgentHome
 
 
@@ -34,12 +34,19 @@ def list_unlogged_requests(
 ) -> list[Request]:
     """Return the sent requests that the log lacks, and that the coordinator could still add to it."""
     requests = []
-    for file in sorted(home.requests_directory.glob("[!.]*")):
-        request = read_payload(file.read_bytes(), Request)
+    for name in list_directory(home.requests_directory, "[!.]*"):
+        request = read_own_request(home, f"sha256:{name}")
         could_be_logged = request.policy == state.policy.digest and at < request.expires
         if could_be_logged and not history.find(index_keys.statement(request.digest)):
             requests.append(request)
     return requests
+
+
+def read_own_request(home: AgentHome, digest: str) -> Request:
+    """Return a sent request that is still remembered."""
+    file = request_file(home, digest)
+    with reading_stored(file):
+        return read_payload(file.read_bytes(), Request)
 
 
 def request_file(home: AgentHome, digest: str) -> Path:

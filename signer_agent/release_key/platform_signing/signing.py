@@ -31,7 +31,7 @@ from quorumseal.release_key.signing_protocol import SignRequest
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.policy_settings import published_images
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import is_present, replace_file
 from quorumseal.terminal.screen import no_progress
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from quorumseal.verification.bundle_discovery import COPIES_SUFFIX, SUFFIX
@@ -132,7 +132,7 @@ def sign_platform_files(
 def _count_attempt(directory: Path, request: Request) -> None:
     """Count an attempt before the script runs, because a script that fails may already have signed a file."""
     counter = directory / "attempts" / request.digest.partition(":")[2]
-    attempts = counter.stat().st_size if counter.exists() else 0
+    attempts = counter.stat().st_size if is_present(counter) else 0
     if attempts >= MAX_ATTEMPTS_PER_RELEASE:
         reason = f"Nothing was signed: the signing script has already run {attempts} times for this release"
         next_step = f"Ask the signing host's operator to check {LOG_NAME}. To allow more attempts, they run:"

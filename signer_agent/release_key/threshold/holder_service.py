@@ -55,10 +55,10 @@ def _keep_polling(context: AgentContext, stop: threading.Event) -> None:
                 Screen(sys.stderr).command("", command)
 
     while not stop.is_set():
-        # The agent's main loop already reports problems with its settings and with the coordinator.
-        with reporting(context, _SERVICE), suppress(QuorumsealError):
+        with reporting(context, _SERVICE):
             if ShareFiles(home).has_shares:
-                with Agent(home, reports_signatures=False) as agent:
+                # The agent's main loop already reports problems with its settings and with the coordinator.
+                with suppress(QuorumsealError), Agent(home, reports_signatures=False) as agent:
                     poll(agent, stop, say)
         stop.wait(_PAUSE_SECONDS)
 

@@ -16,6 +16,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.policy_lookup import all_policies
 from quorumseal.rpc.transport import COMMAND_SECONDS
 from quorumseal.statements.policy_settings import is_demo, threshold_keys_of
+from quorumseal.system.files import is_present
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -143,7 +144,7 @@ def _find_or_create(product: str, options: Options, agent: Agent) -> tuple[KeySh
     share = None if options.new else newest
 
     backup = options.backup
-    if backup is None or os.path.lexists(backup):
+    if backup is None or is_present(backup):
         if share:
             return share, None
         if backup is None:

@@ -27,7 +27,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.log_store import LogHistory, find_backward
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.statements.policy_settings import PublicShare, ThresholdKey
-from quorumseal.system.files import read_bytes, write_private_file
+from quorumseal.system.files import is_present, list_directory, read_bytes, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.threshold import frost
 from signer_agent.home.home import AgentHome
@@ -90,11 +90,11 @@ class ShareFiles:
 
     @property
     def has_shares(self) -> bool:
-        return any(self._directory.glob("*.share"))
+        return bool(self._list("*.share"))
 
     def find_newest(self, product: str) -> KeyShare | None:
         """Return the most recently created of a product's shares."""
-        stored = (self._read_share(path) for path in self._directory.glob("*.share"))
+        stored = (self._read_share(path) for path in self._list("*.share"))
         shares = (share for share in stored if share.product == product)
         return max(shares, key=lambda share: share.created_at, default=None)
 
@@ -102,7 +102,7 @@ class ShareFiles:
         """Return this holder's share of a key. A damaged share of another key does not get in the way."""
         for public in key.shares:
             path = self.path_of(public)
-            if not path.exists():
+            if not is_present(path):
                 continue
             share = self._read_share(path)
             if share.public == public:
@@ -113,13 +113,13 @@ class ShareFiles:
         """Store a share unless it is stored already, and check that it can be read back."""
         self._directory.mkdir(mode=0o700, exist_ok=True)
         path = self.path_of(share.public)
-        if not path.exists():
+        if not is_present(path):
             _write(path, share, replace=False)
         self._read_share(path)
 
     def find_acceptance(self, product: str) -> Acceptance | None:
         path = self._directory / f"{product}.accepted"
-        if not path.exists():
+        if not is_present(path):
             return None
         with _reading(path, "Delete that file, and then run:", self._home.command("release-key accept")):
             return read_file(read_bytes(str(path), _MAX_FILE_BYTES), Acceptance)
@@ -144,12 +144,15 @@ class ShareFiles:
 
     def digest_acceptances(self) -> str:
         """Return a value that changes whenever the operator accepts, and that reveals nothing else."""
-        files = sorted(self._directory.glob("*.accepted"))
+        files = self._list("*.accepted")
         modified_times = [(file.name, file.stat().st_mtime_ns) for file in files]
         return sha256(repr(modified_times).encode()).hexdigest()
 
     def path_of(self, public: PublicShare) -> Path:
         return self._directory / f"{public.point.hex()}.share"
+
+    def _list(self, pattern: str) -> list[Path]:
+        return [self._directory / name for name in list_directory(self._directory, pattern)]
 
     def _read_share(self, path: Path) -> KeyShare:
         restore = self._home.command("release-key share --restore FILE")
