@@ -31,6 +31,8 @@ INSPECTED_CHECKS: Final = frozenset({"tests", "vulnerabilities", "provenance", S
 
 For a check of evidence, the name is also the code of the finding that reports that it passed.
 """
+INVENTORY_FORMAT: Final = 16
+"""The number must change whenever a reader would now describe the same artifact differently."""
 _WORKER: Final = "signer_agent.inspection.inspector"
 
 
@@ -52,9 +54,10 @@ class LocalFile(JsonObject):
     def key(self) -> str:
         """The file's key in the inspector's cache.
 
-        The key includes the file's name, because the name affects how the file is parsed.
+        The key includes the file's name, because the name affects how the file is parsed. It includes the
+        format, because the agent does not look for a previous release's file if the cache has its key.
         """
-        return hashlib.sha256(f"{self.sha256} {self.name}".encode()).hexdigest()
+        return hashlib.sha256(f"{INVENTORY_FORMAT} {self.sha256} {self.name}".encode()).hexdigest()
 
 
 class Baseline(JsonObject):
