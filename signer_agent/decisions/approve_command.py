@@ -18,11 +18,11 @@ from signer_agent.releases.release_argument import (
     ReleaseId,
     RequestIdOption,
     add_request_option,
-    describe_request,
     parse_release,
     request_option,
     select_only_group,
 )
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.review.approval import ApprovalOptions, ConsentOptions, add_consent_options, approved_roles
 from signer_agent.review.approving import approve, choose_next
 from signer_agent.review.emergency import is_awaited

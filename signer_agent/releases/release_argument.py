@@ -15,8 +15,6 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import check_name, check_version
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import find_partner
-from quorumseal.replay.vetoes import LoggedVeto
-from quorumseal.statements.notes import Veto
 from quorumseal.terminal.formatting import count_text
 
 _VERSION_RULE: Final = (
@@ -24,12 +22,6 @@ _VERSION_RULE: Final = (
 )
 _SHOWN_DIGITS: Final = 12
 _MAX_SHOWN_REQUESTS: Final = 10
-_REQUEST_PREFIXES: Final = {
-    Action.RELEASE: "",
-    Action.BREAK_GLASS: "the break-glass release of ",
-    Action.HOLD: "the hold on ",
-    Action.REVOKE: "the revocation of ",
-}
 
 
 class ReleaseId(NamedTuple):
@@ -105,17 +97,6 @@ def parse_release(text: str) -> ReleaseId:
     except ArgumentTypeError:
         next_step = f"Give the release as the first argument, in the form {_describe_form(text)}."
         raise UserFacingError("usage.arguments", "No valid release was specified", next_step) from None
-
-
-def describe_request(request: Request) -> str:
-    """Describe what a request is for, such as ``widget 1.0`` or ``the revocation of widget 1.0``."""
-    return f"{_REQUEST_PREFIXES[request.action]}{ReleaseId.of(request)}"
-
-
-def describe_vetoed(veto: Veto | LoggedVeto) -> str:
-    """Describe what a veto opposes, such as ``widget 1.0`` or ``any emergency release of widget 1.0``."""
-    release = ReleaseId(veto.product, veto.version)
-    return str(release) if veto.action is Action.RELEASE else f"any emergency release of {release}"
 
 
 def request_option(request: Request) -> str:

@@ -10,7 +10,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import release_name
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.releases.release_argument import ReleaseId, describe_request, request_option
+from signer_agent.releases.release_argument import ReleaseId, request_option
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.replica.own_requests import list_unlogged_requests, request_file
 from signer_agent.replica.own_stops import StopKind, read_stops
 from signer_agent.signing.statements import now

@@ -28,8 +28,9 @@ from quorumseal.rpc.transport import Transport
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import KeyBlock, Objection, Receipt, Veto, attachments_of
+from quorumseal.statements.notes import Objection, Receipt, Veto, attachments_of
 from quorumseal.system.files import is_present
+from signer_agent.replica.descriptions import describe_statement
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
 from signer_agent.replica.own_requests import forget_logged_request, remember_request
 from signer_agent.replica.own_stops import (
@@ -237,25 +238,6 @@ class Outbox:
     def forget(self, item: OutboxItem) -> None:
         """Remove a statement, so that it is never sent again."""
         self._database.run("DELETE FROM journal WHERE digest = ?", item.statement.digest)
-
-
-def describe_statement(statement: Statement, history: Replica) -> str:
-    """Return a description such as ``approval of widget 1.0``.
-
-    The result is safe to display, because product names and versions are limited to safe characters.
-    """
-    kind = type(statement).__name__.lower()
-    if isinstance(statement, Request):
-        return f"{kind} for {statement.product} {statement.version}"
-    if isinstance(statement, Veto):
-        return f"{kind} of {statement.product} {statement.version}"
-    if isinstance(statement, KeyBlock):
-        return f"block of the keys of {statement.owner}"
-    if isinstance(statement, Decision):
-        ceremony = history.find_ceremony(statement.request)
-        if ceremony is not None:
-            return f"{kind} of {ceremony.request.product} {ceremony.request.version}"
-    return kind
 
 
 def is_urgent(statement: Statement, state: LogState) -> bool:

@@ -31,11 +31,11 @@ from signer_agent.releases.release_argument import (
     RequestIdOption,
     add_release_argument,
     add_request_option,
-    describe_request,
     describe_requester,
     select_only_group,
 )
 from signer_agent.releases.unfinished_uploads import finishing_request
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.replica.errors import explain
 from signer_agent.requests.drafts import (
     MAX_READING_TIME,

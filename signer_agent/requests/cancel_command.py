@@ -24,12 +24,12 @@ from signer_agent.releases.command_context import (
 from signer_agent.releases.release_argument import (
     ReleaseId,
     add_release_argument,
-    describe_request,
     request_option,
     select_by_prefix,
     select_only_group,
 )
 from signer_agent.releases.withheld_requests import announce_withheld_requests, withheld_request_error
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.review.objection_prompt import describe_signed
 from signer_agent.review.objections import (
     check_not_ratification,

@@ -18,7 +18,8 @@ from signer_agent.releases.command_context import (
     add_statement_options,
     open_context,
 )
-from signer_agent.releases.release_argument import add_release_argument, describe_request
+from signer_agent.releases.release_argument import add_release_argument
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\

@@ -22,10 +22,10 @@ from signer_agent.releases.release_argument import (
     RequestIdOption,
     add_release_argument,
     add_request_option,
-    describe_request,
     request_option,
 )
 from signer_agent.releases.release_history import approved_releases, find_shared_files
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.replica.errors import explain
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.requests.submission import (

@@ -22,12 +22,8 @@ from quorumseal.statements.notes import DecisionNotes, Objection, Veto
 from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext, StatementOptions
 from signer_agent.releases.last_reviewed import forget_reviewed
-from signer_agent.releases.release_argument import (
-    ReleaseId,
-    describe_request,
-    describe_requester,
-    request_option,
-)
+from signer_agent.releases.release_argument import ReleaseId, describe_requester, request_option
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.review.objection_prompt import draw_prompt
 from signer_agent.signing.statements import check_draft, now, sign_draft, with_digest
 
