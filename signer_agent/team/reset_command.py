@@ -2,6 +2,8 @@
 """Implements ``quorumseal team reset``, which invites a signer again and proposes to replace their keys."""
 
 from argparse import ArgumentParser
+from collections.abc import Sequence
+from datetime import datetime
 from math import inf
 
 from quorumseal.cli.options import read_name
@@ -10,7 +12,10 @@ from quorumseal.frozen import replace
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import find_keys_of
 from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.team_changes import check_can_reset, check_listed
+from quorumseal.rules.proposals import Enrollment
+from signer_agent.agent import Agent
 from signer_agent.organization.edit_command import propose
 from signer_agent.startup import open_agent
 from signer_agent.team import arguments
@@ -83,7 +88,29 @@ def run(options: Options) -> int:
             passkeys = [key for key in find_keys_of(agent.history, name).values() if key.is_passkey]
             edit_options = replace(edit_options, revoke=frozenset(map(fingerprint, passkeys)))
         elif options.since:
+            _check_joined_with_new_key(agent, name, enrollments, options.since)
             edit_options = replace(edit_options, revoke=frozenset({name}))
 
         config = arguments.read_config_to_change(agent)
         return propose(agent, config, edit_options, enrollments, as_json=options.json)
+
+
+def _check_joined_with_new_key(
+    agent: Agent, name: str, enrollments: Sequence[Enrollment], since: datetime
+) -> None:
+    """Fail if the signer has joined with a key that is still valid, such as a spare.
+
+    The draft would revoke that key and drop its enrollment, so the signer's true reply would look forged.
+    """
+    listed = keyring_of(agent.state.policy).keys_of(name)
+    valid = {key.id for key in listed} - agent.state.blocked
+    if all(enrollment.key and enrollment.key.id in valid for enrollment in enrollments):
+        raise UserFacingError(
+            "usage.arguments",
+            f"Nothing was signed, because {name} joined with one of their current keys, and"
+            ' "team reset --since" would revoke that key too',
+            f"Ask {name} whether that key is safe. If it is not, add --new-invitation, and have {name} join"
+            " with a new key. If it is safe, block any stolen key that is not blocked yet, and then revoke"
+            " only the blocked keys:",
+            command=agent.home.command(f"policy sign --since {since.isoformat()}"),
+        )
