@@ -4,6 +4,7 @@
 import sys
 from collections.abc import Iterable
 from datetime import datetime
+from functools import partial
 from typing import Final
 
 from quorumseal.cli.prompts import declined, is_confirmed
@@ -68,8 +69,11 @@ def code_as_argument(code: str) -> str:
 def draw_review(screen: Screen, review: ProposalReview, *, if_unchanged: str) -> None:
     """Draw the changes in a proposal, followed by its consequences, warnings, and open questions."""
     for change in review.differences:
-        severity = Severity.WARNING if change.weakens else Severity.FACT
-        screen.say(severity, change_text(change), indent=GAP)
+        if change.weakens:
+            draw = partial(screen.say, Severity.WARNING, change_text(change), indent=GAP)
+            screen.keep_in_view(draw, is_urgent=change.kind.startswith("rule_"))
+        else:
+            screen.say(Severity.FACT, change_text(change), indent=GAP)
     if not review.differences:
         screen.say(Severity.FACT, if_unchanged, indent=GAP)
 

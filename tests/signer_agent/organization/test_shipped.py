@@ -6,6 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import replace
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.policy_settings import require_settings
@@ -222,3 +225,23 @@ def test_a_list_that_an_edited_file_names_is_checked_by_digest_and_proposed_with
 
 def test_a_second_policy_renewal_on_the_same_day_is_still_described_as_a_renewal(people: CliOrg) -> None:
     assert "Renew the policy, although it already" in people.run("alice", "policy edit --renew --yes").text
+
+
+@pytest.mark.parametrize(("entries", "times_shown"), [(0, 1), (10, 2)])
+def test_a_weakened_rule_is_repeated_at_the_prompt_only_if_it_has_scrolled_away(
+    people: CliOrg, entries: int, times_shown: int
+) -> None:
+    config = policy_config_of(people.org.state.root, people.org.state.policy)
+    weaker = tuple(
+        replace(rule, quorum=rule.quorum[:1]) if rule.action == "release" else rule for rule in config.rules
+    )
+    Path("policy.toml").write_text(write_policy_config(replace(config, rules=weaker)))
+    shipped = list_of(**{f"1.{number}": "kept" for number in range(entries)})
+    sign = propose(people, shipped, "policy.toml").removesuffix(" --yes")
+
+    shown = people.run("bob", sign, "no", exit_code=None).out
+
+    lines = shown.splitlines()
+    weakening = next(line for line in lines if line.startswith("  ! ") and "release" in line)
+    assert lines.count(weakening) == times_shown
+    assert weakening in lines[-23:]
