@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from quorumseal.errors import FormatError, UserFacingError
-from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.system.files import is_present, list_directory, read_bytes, replace_file
+from tests.harness.unreadable import unreadable_directory
 
 
 def test_replace_file_replaces_a_symlink_and_leaves_its_target_unchanged(tmp_path: Path) -> None:
@@ -48,3 +49,27 @@ def test_replace_file_syncs_both_the_file_and_its_directory(
     monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
     replace_file(str(tmp_path / "file"), b"new")
     assert synced == [(tmp_path / "file").stat().st_ino, tmp_path.stat().st_ino]
+
+
+def test_a_missing_file_or_directory_is_absent_and_a_broken_link_is_present(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to("missing")
+
+    assert not is_present(tmp_path / "missing" / "file")
+    assert not is_present("null\0character")
+    assert list_directory(tmp_path / "missing", "*") == []
+    assert is_present(tmp_path / "link")
+
+
+def test_a_directory_is_listed_in_order_and_by_pattern(tmp_path: Path) -> None:
+    for name in "b", ".hidden", "a":
+        (tmp_path / name).touch()
+
+    assert list_directory(tmp_path, "[!.]*") == ["a", "b"]
+
+
+def test_an_unreadable_directory_is_named_and_not_taken_for_an_empty_one(tmp_path: Path) -> None:
+    with unreadable_directory(tmp_path / "stops"):
+        with pytest.raises(UserFacingError, match="stops/veto cannot be read"):
+            is_present(tmp_path / "stops" / "veto")
+        with pytest.raises(UserFacingError, match="stops cannot be read"):
+            list_directory(tmp_path / "stops", "*")

@@ -230,6 +230,27 @@ def test_a_reset_with_since_revokes_all_everyday_keys(people: CliOrg, earlier: s
     assert revoked == {key(label).id for label in ("dan", "dan/spare", "dan/witness")}
 
 
+def test_a_reset_with_since_suggests_the_command_that_keeps_a_safe_spare(people: CliOrg) -> None:
+    people.org.block("dan", "alice bob", keys=frozenset({key("dan").id}))
+    enrolled = enrollment_of("dan/spare", secret("dan/invitation"))
+    pending = PendingPolicyChanges(proposals=(), enrollments=(enrolled,), invited=())
+    people.link.get_pending = lambda: pending  # type: ignore[method-assign]
+    (reply,) = replies("dan", *open_enrollment(enrolled).keys)
+
+    refused = people.run("alice", f"team reset dan --since 2027-01-01 --key {reply} --yes", exit_code=2)
+
+    assert "dan joined with one of their current keys" in refused.text
+    assert "someone has replaced" not in refused.text
+    assert not people.link.proposals
+
+    suggested = refused.text.rpartition("quorumseal ")[2]
+    people.run("alice", suggested, str(reply), "yes")
+
+    policy = people.link.proposals[-1].policy
+    assert key("dan/spare") in policy.keys
+    assert key("dan").id in {revoked.id for revoked in policy.revoked_keys}
+
+
 def test_a_reset_of_a_phone_revokes_no_other_key_whatever_is_enrolled(people: CliOrg) -> None:
     enrolled = enrollment_of("dan/2", secret("dan/invitation"))
     pending = PendingPolicyChanges(proposals=(), enrollments=(enrolled,), invited=())

@@ -78,8 +78,8 @@ def test_a_new_transfer_file_leaves_out_an_earlier_request_and_approval_and_name
     carol.sync()
 
     warnings = " ".join(capsys.readouterr().err.split())
-    assert "Your earlier request for widget 1.0 is not in the log, and is left out" in warnings
-    assert "Your earlier approval is not in the log, and is left out" in warnings
+    assert "Your earlier request for the hold on widget 1.0 is not in the log, and is left out" in warnings
+    assert "Your earlier approval of the hold on widget 1.0 is not in the log, and is left out" in warnings
     assert not Path("signed").exists()
 
 

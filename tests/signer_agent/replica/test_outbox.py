@@ -185,3 +185,18 @@ def test_a_permanent_error_on_resending_is_reported_and_removes_the_statement(
     dan.sync()
     assert "refused your request for widget 1.0 [request.quota open_requests]" in said()
     assert dan.outbox.unlogged() == []
+
+
+@pytest.mark.parametrize(("action", "named"), [("hold", "the hold on"), ("revoke", "the revocation of")])
+def test_the_warning_about_a_lost_approval_of_a_colleagues_stop_names_that_stop(
+    agent_factory: AgentFactory, action: str, named: str
+) -> None:
+    org = agent_factory.org
+    org.release()
+    asked = org.draft("carol", action)
+    org.submit(sign(asked, "carol"))
+    dan = agent_factory.synced("dan")
+    agent_factory.link.is_down = True
+
+    with pytest.raises(UserFacingError, match=f"Your approval of {named} widget 1.0 may not have reached"):
+        dan.send(approval("dan", asked, org.now, ROLES), ())
