@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates a coordinator's data directory, including its log key, TLS certificate, and settings file."""
 
-import os
 import shutil
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator
@@ -106,6 +105,7 @@ def making_directory(
 ) -> Iterator[CoordinatorSettings]:
     """Create the keys and the settings file, and yield the settings. If the block fails, delete the files."""
     address, listen = _choose_addresses(layout)
+    is_new = _make_private_directory(directory.path)
     taken = [name for name in _OWN_FILES if is_present(directory.path / name)]
     if taken:
         reason = f"{shell_quote(str(directory.path / taken[0]))} already exists, and will not be overwritten"
@@ -113,9 +113,7 @@ def making_directory(
             "usage.file", reason, "Specify a different directory with --data-dir.", cause="exists"
         )
 
-    is_new = not os.path.lexists(directory.path)
     try:
-        _make_private_directory(directory.path)
         settings_text = _settings_text(organization, address, listen, layout)
         # Creating this file claims the directory. If two commands race, the command that fails here must not
         # delete the other command's files.
@@ -172,10 +170,15 @@ def write_new_file(directory: DataDirectory, name: str, data: bytes) -> None:
         file.write(data)
 
 
-def _make_private_directory(path: Path) -> None:
+def _make_private_directory(path: Path) -> bool:
+    """Create a directory unless it exists, and return whether it is new."""
+    if path.is_dir():
+        return False
+
     problem = f"Cannot write to {shell_quote(str(path))}"
     with on_os_error(problem, "Fix the problem, or specify a different directory with --data-dir."):
-        path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        path.mkdir(mode=0o700, parents=True)  # A directory that could not be examined must not count as new.
+    return True
 
 
 def _setting_line(name: str, value: str) -> str:
