@@ -10,7 +10,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import release_name
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.releases.release_argument import ReleaseId, describe_request, request_option
+from signer_agent.releases.release_argument import ReleaseId, request_option
+from signer_agent.replica.descriptions import describe_request
 from signer_agent.replica.own_requests import list_unlogged_requests, request_file
 from signer_agent.replica.own_stops import StopKind, read_stops
 from signer_agent.signing.statements import now
@@ -21,7 +22,12 @@ def announce_withheld_requests(agent: Agent, release: ReleaseId) -> list[Request
 
     Call this before objecting, because the coordinator can respond by logging them or with any error.
     """
-    unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
+    try:
+        unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
+    except UserFacingError as error:  # An unreadable record must not prevent a veto.
+        agent.warn(f"Your agent cannot check that all of your requests are in the log. {error.reason}.")
+        return []
+
     withheld = [request for request in unlogged if release_name(request).lower() == release.argument.lower()]
     for request in withheld:
         agent.warn(
