@@ -425,4 +425,7 @@ def tls_context(authorities: Path | None) -> ssl.SSLContext:
     """Return TLS settings that trust the CA certificates in a file, or the system's if the file is None."""
     context = ssl.create_default_context(cafile=None if authorities is None else str(authorities))
     context.minimum_version = ssl.TLSVersion.TLSv1_2
+    # Python's strict mode refuses a company's own authority that lacks the extension keyUsage, although curl
+    # accepts it. The chain, the host name, and the dates are also checked without that mode.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context

@@ -14,6 +14,7 @@ from threading import Event
 import pytest
 
 from quorumseal.system.http_client import HttpClient, HttpRequestError, fetch, parse_http_url
+from tests.harness.company_authority import CompanyAuthority
 from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.harness.web import page, serving
 
@@ -88,6 +89,38 @@ def test_https_needs_a_trusted_certificate_with_a_matching_host_name(
         monkeypatch.setenv("no_proxy", "localhost")
         with pytest.raises(HttpRequestError, match="Hostname mismatch"):
             get(f"https://{host.replace('127.0.0.1', 'localhost')}/")
+
+
+@pytest.fixture
+def authority(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CompanyAuthority:
+    trusted = CompanyAuthority(tmp_path)
+    monkeypatch.setenv("SSL_CERT_FILE", str(trusted.file))
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    return trusted
+
+
+def test_https_accepts_a_trusted_authority_that_lacks_key_usage(authority: CompanyAuthority) -> None:
+    with serving(lambda _: page(b"status"), authority.certify()) as host:
+        assert get(f"https://{host}/") == b"status"
+
+
+@pytest.mark.parametrize(
+    ("address", "days_left", "why"), [("127.0.0.1", -1, "has expired"), ("127.0.0.2", 1, "address mismatch")]
+)
+def test_https_refuses_a_trusted_authoritys_certificate_that_has_expired_or_is_for_another_host(
+    authority: CompanyAuthority, address: str, days_left: int, why: str
+) -> None:
+    tls = authority.certify(address, days_left=days_left)
+    with serving(lambda _: page(b"status"), tls) as host, pytest.raises(HttpRequestError, match=why):
+        get(f"https://{host}/")
+
+
+@pytest.mark.usefixtures("authority")
+def test_https_refuses_an_unknown_authority_that_has_the_name_of_a_trusted_one(tmp_path: Path) -> None:
+    (tmp_path / "impostor").mkdir()
+    tls = CompanyAuthority(tmp_path / "impostor").certify()
+    with serving(lambda _: page(b"status"), tls) as host, pytest.raises(HttpRequestError, match="issuer"):
+        get(f"https://{host}/")
 
 
 def test_https_goes_through_the_proxy_of_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,7 +17,6 @@ import pytest
 import standardwebhooks
 from cloudevents.core.bindings.http import HTTPMessage, from_http_event
 
-from coordinator.process.server_certificate import make_self_signed
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.server.services import SERVICES
 from quorumseal.channels.email_channel import EmailChannel
@@ -28,6 +27,7 @@ from quorumseal.frozen import replace
 from quorumseal.system.services import start_services
 from quorumseal.system.settings import reading_settings
 from tests.coordinator.notifications.harness import MESSAGE, mail_receiver, web_receiver
+from tests.harness.company_authority import CompanyAuthority
 from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import eventually, join_thread
 
@@ -53,12 +53,7 @@ def failure_of(channel: Channel) -> str:
 
 @pytest.fixture
 def tls(tmp_path: Path) -> ssl.SSLContext:
-    made = make_self_signed(["127.0.0.1"])
-    (tmp_path / "ca.pem").write_bytes(made.certificate)
-    (tmp_path / "key.pem").write_bytes(made.key)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(tmp_path / "ca.pem", tmp_path / "key.pem")
-    return context
+    return CompanyAuthority(tmp_path).certify()
 
 
 @pytest.mark.slow
