@@ -18,7 +18,7 @@ from quorumseal.frozen import replace
 from signer_agent.inspection.evidence.evaluation import evaluate_evidence
 from signer_agent.inspection.images.model import ImagePlatform, LocalImage
 from signer_agent.inspection.inspector_runner import InspectionInput, InspectionResult, LocalFile
-from tests.signer_agent.inspection.sample_reports import DIGEST, GITHUB, SOURCE
+from tests.signer_agent.inspection.sample_reports import DIGEST, GITHUB, GRYPE, SOURCE
 from tests.signer_agent.inspection.samples import local, sample
 
 pytestmark = pytest.mark.slow
@@ -126,6 +126,34 @@ def test_a_scan_covers_only_the_one_platform_that_its_name_fits(
     assert not result.checks
     assert re.findall(r"no report covers widget/linux-([\w-]+)", details_of(result)) == uncovered
     assert "a scan of each platform's digest" in details_of(result)
+
+
+def grype_scan_through_docker(platform: str) -> bytes:
+    """Return the fields that Grype 0.110 writes. It composes a manifest that is not in the registry."""
+    target = {
+        "manifestDigest": f"sha256:{hashlib.sha256(platform.encode()).hexdigest()}",
+        "repoDigests": [f"registry.acme.example/widget@sha256:{INDEX_DIGEST}"],
+        **dict(zip(("os", "architecture", "variant"), platform.split("/"), strict=False)),
+    }
+    database = {"db": {"status": {"built": SCANNED_AT.isoformat()}}}
+    return json.dumps(
+        GRYPE | {"source": {"type": "image", "target": target}, "descriptor": database}
+    ).encode()
+
+
+@pytest.mark.parametrize("unscanned", [[], ["arm64"]])
+def test_a_grype_scan_through_docker_covers_the_platform_that_it_names(
+    tmp_path: Path, unscanned: list[str]
+) -> None:
+    files = {"sbom": b'{"bomFormat": "CycloneDX", "components": [{"name": "libc"}]}'}
+    for platform in PLATFORMS:
+        if platform.removeprefix("linux/") not in unscanned:
+            files[platform.replace("/", "-")] = grype_scan_through_docker(platform)
+
+    result = evaluate(image_release(), tmp_path, files)
+
+    assert re.findall(r"no report covers widget/linux-([\w-]+)", details_of(result)) == unscanned
+    assert ("vulnerabilities" in result.checks) == (not unscanned)
 
 
 def test_a_scan_of_another_index_fails_and_is_named(tmp_path: Path) -> None:
