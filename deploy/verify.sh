@@ -10,16 +10,22 @@
 # VERSION can be a tag. If the product's tag prefix is not v, also set TAG_PREFIX.
 # It exits with the verifier's exit code.
 set -euo pipefail
-# The trust file and the verifier come from this script's directory. They must not come from the released commit,
-# because any committer could replace them there without the signers noticing.
-pinned=$(dirname "$0")
-version=${VERSION#"${TAG_PREFIX-v}"}
-bundle=$1/$PRODUCT@$version.quorumseal.json status=$1/status.json
 
 stop() { # EXIT_CODE MESSAGE
     echo "$2" >&2
     exit "$1"
 }
+
+# Bash's own message would be lost where a download's errors are hidden.
+for variable in PRODUCT VERSION PUBLISHED ARTIFACTS ALLOW_BREAK_GLASS WAIT; do
+    [ -n "${!variable+set}" ] || stop 2 "Nothing was verified, because the environment variable $variable is not set."
+done
+
+# The trust file and the verifier come from this script's directory. They must not come from the released commit,
+# because any committer could replace them there without the signers noticing.
+pinned=$(dirname "$0")
+version=${VERSION#"${TAG_PREFIX-v}"}
+bundle=$1/$PRODUCT@$version.quorumseal.json status=$1/status.json
 
 get() { # NAME [CURL_OPTION...]
     curl --fail --silent --show-error --globoff --location --max-time 30 --url "${PUBLISHED%/}/${1//+/%2B}" "${@:2}"

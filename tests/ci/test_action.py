@@ -381,6 +381,20 @@ def test_the_action_refuses_a_verifier_that_does_not_match_its_pinned_digest(
     assert "does not match its digest in SHA256SUMS" in ran.stdout, ran.stdout
 
 
+@pytest.mark.parametrize(
+    "name", ["PRODUCT", "VERSION", "PUBLISHED", "ARTIFACTS", "ALLOW_BREAK_GLASS", "WAIT"]
+)
+def test_the_script_names_a_variable_that_is_not_set(site: Site, machine: FakeRunner, name: str) -> None:
+    site.put(release())
+    variables = {"PRODUCT": "widget", "VERSION": "1.0", "PUBLISHED": f"{site.address}/published"}
+    variables |= {"ARTIFACTS": "dist", "ALLOW_BREAK_GLASS": "false", "WAIT": "0"}
+
+    ran = run_shell(f"unset {name}; bash '{machine.action}/verify.sh' . 2>&1", machine.directory, variables)
+
+    assert ran.returncode == 2
+    assert ran.stdout == f"Nothing was verified, because the environment variable {name} is not set.\n"
+
+
 def test_the_action_needs_no_python(site: Site, machine: FakeRunner) -> None:
     site.put(release())
     for name in ("python", "python3", "quorumseal", "jq", "go"):
