@@ -16,7 +16,8 @@ from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import join_arguments, shell_quote
 
-_RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
+# The pattern excludes the hour 24, which Python would accept, but the Go verifier refuses.
+_RFC_3339: Final = r"\d{4}-\d\d-\d\dT([01]\d|2[0-3]):\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
 _MAX_BARE_NAMES: Final = 2
 
 

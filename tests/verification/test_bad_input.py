@@ -83,7 +83,15 @@ def test_the_error_shows_the_time_used_when_the_clock_is_years_off(
 
 @pytest.mark.parametrize(
     "time",
-    ["", "now", "2027-01-04", "2027-01-04T09:00:00", "2027-02-30T09:00:00Z", "0001-01-01T00:00:00+01:00"],
+    [
+        "",
+        "now",
+        "2027-01-04",
+        "2027-01-04T09:00:00",
+        "2027-02-30T09:00:00Z",
+        "0001-01-01T00:00:00+01:00",
+        "2027-01-04T24:00:00Z",
+    ],
 )
 def test_the_at_option_requires_a_complete_timestamp_with_a_time_zone(
     downloads: ConsumerDir, time: str

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+import filecmp
 import json
 import shutil
 import subprocess
@@ -51,3 +52,21 @@ def test_a_first_argument_named_verify_is_verified_like_any_other_file(
 
     assert ended.returncode == 3
     assert json.loads(ended.stdout)["code"] == "artifact.other"
+
+
+def test_the_go_verifier_refuses_the_hour_24(tmp_path_factory: pytest.TempPathFactory) -> None:
+    options = ["--trust", "keys/trust.json", "--at", "2027-01-04T24:00:00Z", "--json"]
+    command = [str(programs(tmp_path_factory).verifier), "widget.tar.gz", *options]
+
+    ended = subprocess.run(command, cwd=PROJECT / "docs/examples", capture_output=True, check=False)
+
+    assert ended.returncode == 2
+    assert json.loads(ended.stdout)["code"] == "usage.arguments"
+
+
+def test_the_build_gives_the_same_program_if_gofips140_is_set(
+    tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    built = run(PROJECT / "verifier_go/build", DIST=str(tmp_path), GOFIPS140="v1.0.0")
+
+    assert filecmp.cmp(built.strip(), programs(tmp_path_factory).verifier, shallow=False)
