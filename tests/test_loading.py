@@ -17,6 +17,7 @@ UNRELATED_FEATURES = {
     "quorumseal.oci.registry",
     "quorumseal.pages",
     "quorumseal.release_key",
+    "quorumseal.system.http_client",
     "signer_agent.release_key",
 }
 

@@ -20,7 +20,6 @@ from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingErro
 from quorumseal.platforms.support import check_unix
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.system.files import read_bytes
-from quorumseal.system.http_client import parse_http_url
 from quorumseal.system.libraries import missing_library_error
 from quorumseal.terminal.status_line import STATUS_LINE
 from quorumseal.terminal.untrusted_text import shell_quote, visible
@@ -142,6 +141,9 @@ def read_vault_variables(source: str) -> dict[str, str]:
     """
     if not source.startswith("hv:"):
         return {}
+
+    # Every command that opens a key loads this module, and the HTTP client is slow to import.
+    from quorumseal.system.http_client import parse_http_url
 
     try:
         parse_http_url(os.environ.get("VAULT_ADDR", ""))
