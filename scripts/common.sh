@@ -1,13 +1,18 @@
 # shellcheck shell=sh
 # Functions that scripts/environment and scripts/install share. Both run in the source directory.
 
-# This command puts uv into a directory of its own, because the system's Python may refuse other packages.
-get_python="python3 -m pip install --require-hashes --only-binary :all: --target build/uv -r requirements/uv.txt"
-get_python="$get_python && build/uv/bin/uv venv --no-config --clear --python 3.14 .venv"
-
 stop() { # SENTENCE COMMAND
     printf '%s\n  %s\n' "$1" "$2" >&2
     exit 2
+}
+
+stop_for_another_python() { # PROBLEM
+    # This command puts uv into a directory of its own, because the system's Python may refuse other packages.
+    get_uv="python3 -m pip install --require-hashes --only-binary :all: --target build/uv -r requirements/uv.txt"
+    stop "$1
+The command below downloads Python 3.14. On Debian and Ubuntu, it needs the
+package python3-pip. Run it in $PWD,
+and then try again:" "$get_uv && build/uv/bin/uv venv --no-config --clear --python 3.14 .venv"
 }
 
 is_supported() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null; }
@@ -35,7 +40,7 @@ find_python() {
         echo "$usual"
         return
     fi
-    stop "Quorumseal needs Python 3.14 or later, which this command downloads if you run it in $PWD:" "$get_python"
+    stop_for_another_python "Quorumseal needs Python 3.14 or later."
 }
 
 # Debian and Ubuntu ship ensurepip in a separate package.
@@ -59,9 +64,7 @@ check_wheels_exist() { # PYTHON OUTPUT_OF_PIP
 
     problem="The package index has no wheel of $library for $("$1" --version) on $(uname -sm)."
     if ! is_known "$1"; then
-        stop "$problem
-To get a Python that has all the wheels, run this command in $PWD,
-and then try again:" "$get_python"
+        stop_for_another_python "$problem"
     fi
     stop "$problem
 Use a recent Linux on x86-64 or arm64, and an index that has all of PyPI.

@@ -31,10 +31,12 @@ class NewComputer:
         self.temporary = Path(f"{directory}/long-".ljust(TMPDIR_CHARS, "x"))
 
     def add_uv(self) -> None:
+        """Install uv, and add the file that makes it look for Python 3.14 in a clone."""
         uv = shutil.which("uv")
         if uv is None:
             pytest.skip("installing with uv, for lack of uv")
         shutil.copy(uv, self.programs)
+        shutil.copy(ROOT / ".python-version", self.source)
 
     def run(self, script: str, *, exit_code: int = 0) -> str:
         """Run a shell script in the source directory, and return what it printed."""
@@ -43,6 +45,7 @@ class NewComputer:
         variables["LANG"] = "C.UTF-8"
         variables["PATH"] = f"{self.home}/.local/bin:{self.programs}"
         variables["TMPDIR"] = str(self.temporary)
+        variables["UV_PYTHON_DOWNLOADS"] = "never"
 
         ended = subprocess.run(
             ["/bin/bash", "-ec", script],

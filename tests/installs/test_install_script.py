@@ -176,6 +176,18 @@ def test_a_python_for_which_the_wheels_are_known_is_preferred(
     assert subprocess.check_output(command, cwd=tmp_path, env={"PATH": tmp_path}, text=True) == f"{chosen}\n"
 
 
+def test_the_advice_for_a_missing_python_names_the_package_that_its_command_needs(tmp_path: Path) -> None:
+    command = ["/bin/sh", "-c", '. "$0" && find_python', str(ROOT / "scripts/common.sh")]
+
+    ended = subprocess.run(
+        command, cwd=tmp_path, env={"PATH": tmp_path}, capture_output=True, text=True, check=False
+    )
+
+    assert ended.returncode == 2
+    assert "python3-pip" in ended.stderr
+    assert ended.stderr.splitlines()[-1].startswith("  python3 -m pip install ")
+
+
 @pytest.mark.parametrize(
     ("minor", "advice"), [(15, "docs/install/go-verifier.md"), (16, "--python 3.14 .venv")]
 )

@@ -18,6 +18,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.deep("installs"), pytest.mark.timeou
 CONNECTED, DOWNLOAD, AIR_GAPPED = re.findall(
     r"(?s)```sh\n(.*?)```", (ROOT / "docs/install/minimal.md").read_text()
 )
+(UV_DEMO,) = re.findall(r"`(uv run .*?)`", (ROOT / "docs/install/index.md").read_text())
+(UV_TESTS,) = re.findall(r"`(uv run .*?)`", (ROOT / "README.md").read_text())
 INSTALLED = ".local/share/quorumseal/current"
 NEW_VENV = "python3 -m venv venv\n. venv/bin/activate\n"
 NO_NETWORK = "export https_proxy=http://127.0.0.1:9 http_proxy=http://127.0.0.1:9 no_proxy=\n"
@@ -39,7 +41,7 @@ def computer() -> Iterator[NewComputer]:
         pytest.param("scripts/try", id="script"),
         pytest.param(f"{NEW_VENV}pip install .\ncd\nquorumseal try", id="pip"),
         pytest.param("pipx install .\ncd\nquorumseal try", id="pipx"),
-        pytest.param("uv run quorumseal try", id="uv"),
+        pytest.param(UV_DEMO, id="uv"),
     ],
 )
 def test_the_demo_passes_after_each_kind_of_installation(computer: NewComputer, script: str) -> None:
@@ -54,7 +56,7 @@ def test_the_demo_passes_after_each_kind_of_installation(computer: NewComputer, 
     [
         pytest.param("scripts/test", id="script"),
         pytest.param(f"{NEW_VENV}pip install -e '.[test]'\npytest", id="pip"),
-        pytest.param("uv run pytest", id="uv"),
+        pytest.param(UV_TESTS, id="uv"),
     ],
 )
 def test_the_quick_tests_pass_and_say_how_to_run_the_rest(computer: NewComputer, script: str) -> None:
