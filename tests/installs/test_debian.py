@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The production guide gives a minimal Debian system a Python that the services can use."""
 
+import re
 import shlex
 import shutil
 import subprocess
+from hashlib import sha256
 from pathlib import Path
 
 import pytest
@@ -21,6 +23,15 @@ pytestmark = [
 AS_SERVICE = "setpriv --reuid nobody --regid nogroup --clear-groups /opt/quorumseal/bin"
 
 
+def _with_local_micromamba(commands: str, directory: Path) -> str:
+    """Replace the download from GitHub with a copy of this computer's micromamba, which may be newer."""
+    copy = directory / "micromamba"
+    shutil.copyfile(shutil.which("micromamba") or "micromamba", copy)
+
+    commands = re.sub(r'"\$releases/\S+"', "file:///root/micromamba", commands)
+    return re.sub(r"sum=\w+", f"sum={sha256(copy.read_bytes()).hexdigest()}", commands)
+
+
 @pytest.mark.parametrize("release", ["bookworm", "trixie"])
 def test_an_unprivileged_user_can_run_what_the_guide_installs(tmp_path: Path, release: str) -> None:
     # The guide's other commands for the server need systemd.
@@ -28,7 +39,7 @@ def test_an_unprivileged_user_can_run_what_the_guide_installs(tmp_path: Path, re
     install = "\n".join(line for line in lines if "/opt/quorumseal" in line)
     script = f"""
         mkdir /root/source && cd /root/source && tar --no-same-owner -xf ../source.tar
-        {block(PRODUCTION, "micromamba create")}
+        {_with_local_micromamba(block(PRODUCTION, "micromamba create"), tmp_path)}
         {install}
         cd /
         {AS_SERVICE}/quorumseal --version
@@ -39,7 +50,7 @@ def test_an_unprivileged_user_can_run_what_the_guide_installs(tmp_path: Path, re
     subprocess.run(["git", "archive", "--output", tmp_path / "source.tar", "HEAD"], cwd=ROOT, check=True)
 
     hooks = [
-        f"copy-in {shlex.quote(str(tmp_path / 'script'))} {shlex.quote(str(tmp_path / 'source.tar'))} /root",
+        f"copy-in {shlex.join(map(str, tmp_path.iterdir()))} /root",
         # This computer may reach the package servers through a proxy that has its own certificate authority.
         'mkdir -p "$1/usr/local/share/ca-certificates"',
         "sync-in /usr/local/share/ca-certificates /usr/local/share/ca-certificates",
