@@ -45,6 +45,11 @@ def test_the_prompt_names_the_targets_before_anything_is_signed(people: CliOrg) 
 
 
 @pytest.mark.slow
+def test_a_requester_who_does_not_approve_sees_the_targets_before_signing(people: CliOrg) -> None:
+    assert PROMPT in people.refused("rita", f"request widget@1.0 {ARTIFACT}", "no").text
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["review widget@1.0", "approve widget@1.0 --yes"])
 def test_the_json_output_lists_the_targets(people: CliOrg, command: str) -> None:
     people.run("rita", REQUEST)
