@@ -246,7 +246,8 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
 
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
-    assert "You cannot veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
+    screen = people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
+    assert "You cannot veto widget 1.0, so others can still approve it." in screen
     people.refused(
         "alice",
         f"reject widget@1.0 --reason Flaky --yes --request {people.ceremony_states()[0].request.digest}",
