@@ -17,7 +17,7 @@ from typing import Protocol
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Request, Statement
+from quorumseal.kernel.statements import MAX_OPEN_TIME, Approval, Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
@@ -165,7 +165,12 @@ class Outbox:
     def warn_about_unlogged(self, state: LogState, *, at: datetime) -> None:
         """Warn the signer about statements that are still missing from the log."""
         for item in self.unlogged():
-            if not isinstance(item.statement, Objection):
+            if isinstance(item.statement, Approval):
+                self._warn(
+                    f"Your {self.describe(item)} is not in the log yet, so you may still be asked for it. "
+                    "It will be sent again."
+                )
+            elif not isinstance(item.statement, Objection):
                 self._warn(f"Your {self.describe(item)} is not in the log yet. It will be sent again.")
             elif self._could_be_logged(item, state, at):
                 self._warn(f"Your {self.describe(item)} is NOT in the log. Tell your colleagues directly.")

@@ -200,3 +200,17 @@ def test_the_warning_about_a_lost_approval_of_a_colleagues_stop_names_that_stop(
 
     with pytest.raises(UserFacingError, match=f"Your approval of {named} widget 1.0 may not have reached"):
         dan.send(approval("dan", asked, org.now, ROLES), ())
+
+
+def test_the_warning_about_an_unsent_approval_explains_why_it_is_still_asked_for(
+    agent_factory: AgentFactory, said: Callable[[], str]
+) -> None:
+    org = agent_factory.org
+    asked = org.submit_request()
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = refusing("coordinator.busy")
+    assert code_of(lambda: dan.send(approval("dan", asked, org.now, ROLES), ())) == "coordinator.busy"
+
+    dan.sync()
+
+    assert "approval of widget 1.0 is not in the log yet, so you may still be asked for it." in said()
