@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """``list``, ``show``, ``wait`` and ``fetch`` trust the local log, even if the coordinator disagrees."""
 
+import re
 from types import SimpleNamespace
 from typing import Any
 
@@ -8,6 +9,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.rpc.invitations import Invitation
+from quorumseal.rpc.transport import LogPage
 from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.statements.notes import RequestNotes
 from signer_agent.replica.replica import Replica
@@ -93,6 +95,28 @@ def test_wait_cosigns_the_log_and_exits_with_the_code_for_the_release_status(peo
     people.run("bob", "wait widget@2.0 --timeout 1s", exit_code=5)
     people.run("bob", "wait widget@3.0", exit_code=3)
     assert people.run("bob", "wait widget@4.0", exit_code=3).code == "release.unknown"
+
+
+@pytest.mark.parametrize(("is_terminal", "expected"), [(True, ["0 of 2", "1 of 2"]), (False, [])])
+def test_a_running_wait_reports_each_new_approval_once_and_only_at_a_terminal(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, expected: list[str], *, is_terminal: bool
+) -> None:
+    request = people.org.submit_request()
+    approvers_by_poll = ["", "alice", "", "carol"]
+    read_log = people.link.read_log
+
+    def approve_during_poll(*arguments: Any, **options: Any) -> LogPage:
+        if options.get("wait_seconds") and approvers_by_poll:
+            people.org.approve(request, approvers_by_poll.pop(0))
+        return read_log(*arguments, **options)
+
+    monkeypatch.setattr(people.link, "read_log", approve_during_poll)
+    monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
+
+    screen = people.run("bob", "wait widget@1.0").text
+
+    assert re.findall(r"It has (\d of \d) approvals", screen) == expected
+    assert "widget 1.0 is approved" in screen
 
 
 @pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
