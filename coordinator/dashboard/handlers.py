@@ -22,7 +22,7 @@ from quorumseal.messages.formatting import format_log_verification_code, unconfi
 from quorumseal.pages.charts import chart_releases, chart_waiting, timing_of
 from quorumseal.pages.organization import OrganizationView
 from quorumseal.pages.release import ReleaseView
-from quorumseal.pages.release_list import add_up, row_of, row_of_file, waiting_rows
+from quorumseal.pages.release_list import add_up, row_in_period, row_of, row_of_file, waiting_rows
 from quorumseal.pages.rendering import PageLayout, render
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
@@ -50,7 +50,7 @@ class PageHandlers:
         days = self._days()
         records, is_complete = self._snapshot.releases_in(days)
         # Only one record is in memory at a time, because a member can make each of them large.
-        summaries = [(row_of(record), timing_of(record)) for record in records]
+        summaries = [(row_in_period(record, days.period), timing_of(record)) for record in records]
         rows = [row for row, _ in summaries if days.period.has(row.at)]
         ended = [row for row in rows if row.has_ended]
         ended.sort(key=lambda row: row.at, reverse=True)

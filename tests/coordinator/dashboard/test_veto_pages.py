@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests how the dashboard shows vetoes, and endings that nobody signed."""
 
+from quorumseal.statements.notes import RequestNotes
 from tests.coordinator.dashboard.harness import FOUNDED, showing
 from tests.harness.documents import DAY
 from tests.harness.findings import org_with_findings
@@ -83,3 +84,32 @@ def test_the_audit_page_finds_vetoes_from_earlier_periods_and_vetoes_without_req
 
     assert "alice and dan approved widget@1.0, which carol had vetoed" in text
     assert "carol's comments on widget@2.0 are missing or unreadable" in text
+
+
+def test_a_rejected_version_has_the_date_of_its_last_request_in_the_period_as_in_the_audit() -> None:
+    org = org_with_findings(at=FOUNDED)
+    days = []
+    for _ in range(3):
+        days.append(org.now)
+        org.reject(org.submit_request(), "carol")
+        org.wait(2 * DAY)
+    first, second, third = days
+
+    with showing(org) as pages:
+        in_period = pages.get(f"/releases?since={first:%F}&until={second:%F}").text
+        in_search = pages.get("/search?q=widget").text
+
+    assert f"rejected by carol {second.day} {second:%b}" in in_period
+    assert f"rejected by carol {third.day} {third:%b}" in in_search
+
+
+def test_a_ticket_is_shown_once_if_a_repeated_request_has_the_same_one() -> None:
+    org = org_with_findings()
+    for ticket in ("REL-8", "REL-8", "REL-9"):
+        notes = RequestNotes(deadline=org.now + DAY, ticket=ticket)
+        org.cancel(org.submit_request(notes=notes.to_json()), "rita")
+
+    text = text_of(org)
+
+    assert text.count("Ticket for the release REL-8") == 1
+    assert text.count("Ticket for the release REL-9") == 1
