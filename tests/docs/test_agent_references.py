@@ -12,6 +12,7 @@ import pytest
 
 import quorumseal
 from quorumseal.kernel.trust_file import TrustFile, read_trust
+from quorumseal.record.finding_types import SETTLED_BY_READING
 from quorumseal.verification.result import Verified
 from signer_agent.home.home import _SERVICE_TABLES, _SETTING_KEYS, AgentHome, TargetCommands
 from tests.docs.guide import DOCS
@@ -112,3 +113,12 @@ def test_every_kind_of_finding_is_documented_once_with_its_severity() -> None:
     rows = re.findall(r"(?m)^\| `([a-z-]+)` \| ([^|]+) \|", text.split("\n## Checks")[0])
     assert sorted(code for code, _ in rows) == sorted(codes_in_source())
     assert [code for code, severity in rows if not SEVERITY.match(severity)] == []
+
+
+def test_the_phone_and_the_reference_list_the_same_warnings_to_read_as_the_agent() -> None:
+    script = (PROJECT / "quorumseal/pages/phone/findings.js").read_text()
+    [on_phone] = re.findall(r"(?m)^const SETTLED_BY_READING = (.*)$", script)
+    [documented] = re.findall(r"(?m)^\| Read what changed \|(.*)$", section("findings.md", "The headline"))
+
+    assert tuple(ast.literal_eval(on_phone)) == SETTLED_BY_READING
+    assert tuple(re.findall(r"`(.+?)`", documented)) == SETTLED_BY_READING

@@ -97,7 +97,9 @@ function* drawVerdicts(task, warnings) {
     'Someone other than the requester must first approve it on a computer. You can reject it now.')
   else if (warnings.length && action != 'break-glass') {
     const accepting = namesOf(agentApprovalsOf(task).filter(review => foundIn(review).some(isWarning)))
-    yield verdict(warnings[0].severity, `This request has ${countOf(warnings.length, 'warning')}`, 'Talk to the requester before you approve. '
+    const advice = warnings.some(needsDiscussion) ? 'Talk to the requester' : 'Read what changed'
+    const when = eligibleRoles(task, task.reader).length ? ' before you approve' : ''
+    yield verdict(warnings[0].severity, `This request has ${countOf(warnings.length, 'warning')}`, `${advice}${when}. `
       + (accepting.length ? `${listNames(accepting)} approved anyway.` : 'A phone cannot inspect the files.'))
   } else if (action == 'release') yield verdict('unknown', `Reviewed by ${listNames(reviewers)}`, DISCLAIMER)
 }

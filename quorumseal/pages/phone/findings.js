@@ -7,6 +7,7 @@ const MAX_WARNING_DETAILS = 16
 const MAX_LISTED_FILES = 2000
 const MAX_FINDING_CHARS = 200
 const COLLEAGUE_WARNED = 'colleague-warned'
+const SETTLED_BY_READING = ['controlling-file', 'new-module', 'new-path', 'new-address', 'new-artifact', 'changed-settings']
 const SHORT_TEXT = /^\P{Cs}{0,200}$/u
 const FINDINGS = {
   _type: typeOf('findings'),
@@ -14,6 +15,7 @@ const FINDINGS = {
 }
 
 const isWarning = ({severity}) => severity == 'critical' || severity == 'warning'
+const needsDiscussion = ({code, severity}) => severity == 'warning' ? !SETTLED_BY_READING.includes(code) : severity == 'critical'
 const isInformational = finding => !isWarning(finding) && finding.severity != 'unknown'
 const excerptOf = finding => finding.details.slice(0, isWarning(finding) ? MAX_WARNING_DETAILS : MAX_DETAILS)
 const isDetail = ({severity}) => severity == 'fact'

@@ -197,14 +197,14 @@ class PhoneRelay:
 
 @contextmanager
 def open_phone_relay(
-    database: str, veto_window: timedelta = DAY, *, has_rebuilder: bool = False
+    database: str, veto_window: timedelta = DAY, *, has_rebuilder: bool = False, pias_role: str = "product"
 ) -> Iterator[PhoneRelay]:
     """Yield the relay of a new organization in which pia and quinn approve with their phones."""
     signers = (
         *(member for member in POLICY.signers if member.name != "alice"),
         signer("alice alice/stick alice/p256 alice/p256-stick alice/stolen", "engineering"),
         signer("erin", "engineering"),
-        signer("pia/phone", "product"),
+        signer("pia/phone", pias_role),
         signer("quinn/phone", "product"),
     )
     quorum: tuple[RoleRequirement, ...] = _THREE

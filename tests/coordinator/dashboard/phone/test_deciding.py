@@ -10,7 +10,7 @@ from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-unt
 from playwright.sync_api import Browser, Route
 
 from quorumseal.pages.approval_page import write_page
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, critical, warning
 from quorumseal.record.release_record import ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason, load_ceremony
@@ -30,6 +30,8 @@ from tests.harness.grpc_org import now
 from tests.harness.key_shares import with_threshold_keys
 
 pytestmark = pytest.mark.slow
+
+DEPENDENCY = warning("controlling-file", "A new dependency")
 
 
 def test_the_page_reports_the_bundle_as_ready_only_after_a_witness_cosigns(
@@ -66,6 +68,36 @@ def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
     signed = {shared.finding.message: shared.signed_by for shared in acme.record(asked).findings}
     assert signed[SCRIPT.message] == ("alice", "bob", "pia")
     assert signed["Reviewed on a phone, which showed the findings of alice and bob"] == ("pia",)
+
+
+@pytest.mark.parametrize(
+    ("findings", "headline"),
+    [
+        ((DEPENDENCY, CHANGED), "1 warning Read what changed"),
+        ((DEPENDENCY, FAILED), "2 warnings Talk to the requester"),
+        ((warning("unknown-code", "New"),), "1 warning Talk to the requester"),
+        ((critical("new-path", "A path"),), "1 warning Talk to the requester"),
+    ],
+)
+def test_the_headline_says_to_read_only_if_reading_can_settle_every_warning(
+    findings: tuple[Finding, ...], headline: str, acme: PhoneRelay, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.approve(acme.submit_request(), "alice bob", *findings))
+
+    assert f"This request has {headline} before you approve." in phone.words
+    assert "Approve anyway…" in phone.words
+
+
+def test_a_reader_who_can_only_veto_is_not_told_what_to_do_before_approving(
+    phone: PhoneBrowser, tmp_path: Path
+) -> None:
+    with open_phone_relay(f"sqlite:///{tmp_path}/log.db", pias_role="security") as acme:
+        phone.hosted = write_page(acme.url)
+        phone.relay = acme
+
+        phone.open(acme.approve(acme.submit_request(), "alice bob", DEPENDENCY))
+
+        assert "This request has 1 warning Read what changed. alice and bob approved anyway." in phone.words
 
 
 @pytest.mark.parametrize("action", ["release", "break-glass"])
