@@ -463,3 +463,13 @@ def test_a_later_veto_does_not_count_as_having_ended_a_request() -> None:
     assert org.record().request(interrupted.digest).vetoed_by == ("carol",)
     assert not org.record().request(interrupted.digest).is_ended_by_veto
     assert org.record().request(vetoed.digest).is_ended_by_veto
+
+
+def test_a_request_needs_the_approvals_of_all_its_roles_together() -> None:
+    org = org_with_findings()
+    org.approve(org.submit_request(), "alice")
+
+    [request] = org.record().requests
+
+    assert request.needed == 2
+    assert request.missing == 1
