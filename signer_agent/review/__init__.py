@@ -5,8 +5,8 @@
 came from a CI job. ``local_artifacts`` and ``images`` compare the signer's copies of the files, and the
 images in their registries, with the hashes in the request. ``log_findings`` looks for anything unusual in
 the log. ``inspection`` passes the files and the requester's ``evidence`` to the inspector, which examines
-their contents, and ``diff`` shows what changed since the previous release. ``repeated_request`` tells a signer
-who has approved the same files before.
+their contents, and ``diff`` shows what changed since the previous release. ``repeated_request`` tells a
+signer who has approved the same files before.
 
 ``approval`` asks for confirmation, and then signs an approval that records exactly the findings that the
 signer saw. ``objections`` signs vetoes, rejections, and cancellations, which need no review, and

@@ -553,3 +553,39 @@ def test_the_pusher_repeats_an_approved_job_request_only_if_its_token_verifies(
         assert "no valid token proves" in people.refused("bob", "request widget@1.0 --yes").text
     else:
         assert "The request by ci for bob on" in people.run("bob", "request widget@1.0 --yes").text
+
+
+@pytest.mark.parametrize("change", ["resumed", "run again", "another commit"])
+def test_a_repeated_job_request_mentions_the_earlier_approval_only_for_the_same_commit(
+    people: CliOrg, issuer: FakeOidcIssuer, change: str
+) -> None:
+    first = log_job_request(people, issuer)
+    people.run("alice", "approve widget@1.0 --yes")
+    people.org.change()
+
+    people.org.now -= MINUTE  # The request advances the clock, which must not pass the agent's.
+    if change == "resumed":
+        people.org.resume(first)
+    else:
+        commit = COMMIT if change == "run again" else "2e1d" * 10
+        log_job_request(people, issuer, {TOKEN_FILE: mint_token(people, issuer, sha=commit)})
+
+    shown = people.run("alice", "review widget@1.0").text
+    assert "github.com confirms: bob pushed v1.0" in shown
+    assert ("You approved these same files" in shown) == (change != "another commit")
+
+
+def test_a_job_request_for_another_person_does_not_mention_the_earlier_approval(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(people, issuer, on_behalf_of="carol")
+    people.org.change()
+    log_job_request(people, issuer)
+    people.run("alice", "approve widget@1.0 --yes")
+    people.org.change()
+    people.org.now -= MINUTE
+    log_job_request(people, issuer)
+
+    shown = people.run("alice", "review widget@1.0").text
+    assert "github.com confirms: bob pushed v1.0" in shown
+    assert "You approved these same files" not in shown
