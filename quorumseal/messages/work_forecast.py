@@ -12,7 +12,7 @@ from quorumseal.terminal.duty_text import purpose_text
 from quorumseal.terminal.formatting import names_text
 
 _TEMPLATES: Final = {
-    Fate.INTERRUPTED: "This change interrupts the {action} request for {release}.",
+    Fate.INTERRUPTED: "This change will interrupt the {action} request for {release}.",
     Fate.NEEDS_NEW_REQUEST: "After this change, {release} needs a new request.",
     Fate.UNSIGNED: "The coordinator reports that {release} is not signed yet. After this change, the "
     "release key needs new approvals.",
@@ -28,7 +28,7 @@ _TEMPLATES: Final = {
 
 
 def is_routine(effect: WorkEffect) -> bool:
-    """Return whether an effect only makes someone repeat a regular request, which needs no warning."""
+    """Return whether an effect only makes someone repeat a regular request, so a screen may omit it."""
     is_repeated = effect.fate in (Fate.INTERRUPTED, Fate.NEEDS_NEW_REQUEST)
     return is_repeated and effect.request.action is Action.RELEASE
 
@@ -39,6 +39,9 @@ def effect_text(effect: WorkEffect) -> str:
     owners = names_text(effect.owners) if effect.owners else ""
     sentences = [_TEMPLATES[effect.fate].format(action=effect.request.action, release=release, owners=owners)]
 
+    if effect.interrupted and effect.lost_approvals:
+        needed = effect.lost_approvals + effect.interrupted.missing
+        sentences.append(f"Its approvals ({effect.lost_approvals} of {needed}) will be lost.")
     if effect.step is not None:
         sentences.append(_continuation_text(effect.step, effect.record))
     if effect.ends_pause:

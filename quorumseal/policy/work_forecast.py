@@ -66,6 +66,12 @@ class WorkEffect(Frozen):
     """The people whose request or veto ends."""
     ends_pause: bool = False
     """Whether this objection ends, and no other one keeps the release from being delivered."""
+    interrupted: RequestRecord | None = None
+    """The work's open request with the most approvals, as it is before the change."""
+
+    @property
+    def lost_approvals(self) -> int:
+        return len(self.interrupted.approvals) if self.interrupted else 0
 
 
 def forecast_work(
@@ -95,6 +101,23 @@ def forecast_work(
         effects += _compare_validity(before, after)
         effects += _compare_requests(before, after, ended_stops, future)
         effects += _compare_vetoes(before, after, future)
+    return effects
+
+
+def list_interruptions(context: PolicyContext, *, at: datetime) -> list[WorkEffect]:
+    """Return the effects that are known before a proposal exists, because any policy ends open requests."""
+    open_requests = (ceremony.request for ceremony in context.state.open_ceremonies.values())
+    versions = {(request.product, request.version) for request in open_requests}
+
+    effects = []
+    for version in sorted(versions):
+        record = _read_record(version, context, UnloggedFacts(), at)
+        for requests in _group_by_purpose(record.requests):
+            if request := _find_interrupted(requests):
+                effect = WorkEffect(
+                    fate=Fate.INTERRUPTED, record=record, request=request, interrupted=request
+                )
+                effects.append(effect)
     return effects
 
 
@@ -157,6 +180,7 @@ def _compare_requests(
     for requests in _group_by_purpose(before.requests):
         still_open = [request for request in requests if request.is_open]
         lost = [request for request in requests if request.digest in ended_stops]
+        interrupted = _find_interrupted(requests)
         old_step = _find_continuation(before, requests)
         step = _find_continuation(after, requests)
 
@@ -164,11 +188,11 @@ def _compare_requests(
             pending = [*still_open, *lost]
             if old_step is not None:
                 pending.append(before.request(old_step.request or ""))
-            yield from _describe_end(pending, after, future)
+            yield from _describe_end(pending, after, future, interrupted)
             continue
 
         if still_open or not _is_same_task(old_step, step):
-            yield from _describe_continuation(step, after, was_open=bool(still_open))
+            yield from _describe_continuation(step, after, interrupted)
         if lost:
             owners = tuple(sorted({request.requester for request in lost}))
             yield WorkEffect(fate=Fate.LOSES_SUPPORTER, record=after, request=lost[0], owners=owners)
@@ -180,6 +204,11 @@ def _group_by_purpose(requests: Iterable[RequestRecord]) -> list[list[RequestRec
     for request in requests:
         groups.setdefault((request.action, frozenset(request.files)), []).append(request)
     return list(groups.values())
+
+
+def _find_interrupted(requests: Iterable[RequestRecord]) -> RequestRecord | None:
+    still_open = (request for request in requests if request.is_open)
+    return max(still_open, key=lambda request: len(request.approvals), default=None)
 
 
 def _find_continuation(record: ReleaseRecord, requests: Sequence[RequestRecord]) -> NextStep | None:
@@ -199,11 +228,13 @@ def _is_same_task(old: NextStep | None, new: NextStep) -> bool:
     return old is not None and old.action is new.action and old.needs_files == new.needs_files
 
 
-def _describe_continuation(step: NextStep, after: ReleaseRecord, *, was_open: bool) -> Iterator[WorkEffect]:
+def _describe_continuation(
+    step: NextStep, after: ReleaseRecord, interrupted: RequestRecord | None
+) -> Iterator[WorkEffect]:
     request = after.request(step.request or "")
     if step.action is PendingAction.CANNOT_FINISH:
         fate = Fate.CANNOT_FINISH
-    elif was_open:
+    elif interrupted:
         fate = Fate.INTERRUPTED
     elif request.end_reason is not EndReason.COMMITTED or after.verdict.ratify_by:
         fate = Fate.NEEDS_NEW_REQUEST
@@ -211,11 +242,14 @@ def _describe_continuation(step: NextStep, after: ReleaseRecord, *, was_open: bo
         fate = Fate.UNSIGNED
     else:
         return  # A release that becomes invalid has a warning of its own.
-    yield WorkEffect(fate=fate, record=after, request=request, step=step)
+    yield WorkEffect(fate=fate, record=after, request=request, step=step, interrupted=interrupted)
 
 
 def _describe_end(
-    pending: Sequence[RequestRecord], after: ReleaseRecord, future: PolicyContext
+    pending: Sequence[RequestRecord],
+    after: ReleaseRecord,
+    future: PolicyContext,
+    interrupted: RequestRecord | None,
 ) -> Iterator[WorkEffect]:
     ended = [request for request in pending if request.end_reason is not EndReason.COMMITTED]
     if not ended:
@@ -227,7 +261,12 @@ def _describe_end(
 
     ends_pause = not ended[0].action.releases and not _stays_paused(after, future)
     yield WorkEffect(
-        fate=Fate.ENDED, record=after, request=ended[0], owners=tuple(sorted(owners)), ends_pause=ends_pause
+        fate=Fate.ENDED,
+        record=after,
+        request=ended[0],
+        owners=tuple(sorted(owners)),
+        ends_pause=ends_pause,
+        interrupted=interrupted,
     )
 
 

@@ -23,6 +23,7 @@ from quorumseal.system.libraries import check_installed
 from quorumseal.terminal.screen import Screen, print_json
 from signer_agent.agent import Agent
 from signer_agent.organization import proposals
+from signer_agent.organization.affected_work import draw_interruptions
 from signer_agent.organization.introductions import build_invitation, write_invitation
 from signer_agent.organization.screens import open_screen
 from signer_agent.team.arguments import TeamOptions
@@ -102,6 +103,7 @@ def await_enrollments(
         if email:
             screen.add("To add or correct the email address, create a new invitation.")
         screen.command("If it was lost, create a new one:", agent.home.command(f"{command} --new-invitation"))
+    draw_interruptions(screen, proposals.read_policy_context(agent))
     proposals.draw_competing(agent, screen, proposals.find_competing(agent, pending))
 
     if options.is_interactive:

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.messages.work_forecast import effect_text, is_routine
-from quorumseal.policy.work_forecast import forecast_work
+from quorumseal.policy.work_forecast import forecast_work, list_interruptions
 from tests.harness.documents import revoked_keys, signer
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg, witnessed_log
 from tests.policy.harness import context_of
@@ -59,7 +59,7 @@ def test_an_interrupted_release_is_mentioned_again_only_if_its_author_leaves() -
     org.submit_request()
     assert forecast(org) == [
         (
-            "This change interrupts the release request for widget 1.0. Afterward, rita will be asked to "
+            "This change will interrupt the release request for widget 1.0. Afterward, rita will be asked to "
             "request it again."
         )
     ]
@@ -81,7 +81,7 @@ def test_an_interrupted_emergency_is_a_warning() -> None:
     org = InMemoryOrg()
     org.submit_request(action="break-glass")
     [text] = forecast(org)
-    assert text.startswith("! This change interrupts the break-glass request for widget 1.0.")
+    assert text.startswith("! This change will interrupt the break-glass request for widget 1.0.")
     assert "rita will be asked to declare the emergency again" in text
 
 
@@ -102,7 +102,7 @@ def test_a_revocation_with_two_supporters_is_mentioned_once_and_outlives_one_of_
     for changes in {}, without("rita"):
         text, *about_supporters = forecast(org, **changes)
         assert len(about_supporters) == (1 if changes else 0)
-        assert text.startswith("! This change interrupts the revoke request for widget 1.0.")
+        assert text.startswith("! This change will interrupt the revoke request for widget 1.0.")
         assert UNPAUSED not in text
 
 
@@ -179,3 +179,31 @@ def test_an_emergency_stops_verifying_only_if_it_loses_an_approver() -> None:
     assert forecast(org, **without("dan")) == []
     (text,) = forecast(org, **without("carol"))
     assert text.startswith("! After this change, widget 1.0 stops verifying")
+
+
+@pytest.mark.parametrize("changes", [{}, without("rita"), without("carol", "dan")])
+def test_the_forecast_counts_the_approvals_that_a_request_loses(changes: dict[str, Any]) -> None:
+    org = InMemoryOrg()
+    org.approve(org.submit_request(), "alice")
+    [text] = forecast(org, **changes)
+    assert "Its approvals (1 of 2) will be lost." in text
+
+
+def test_an_approval_by_a_blocked_key_is_not_counted_as_lost() -> None:
+    org = InMemoryOrg()
+    org.approve(org.submit_request(), "carol")
+    org.block("carol", "alice bob")
+    [text] = forecast(org)
+    assert "approvals" not in text
+
+
+def test_without_a_proposal_only_the_most_advanced_of_equal_open_requests_is_listed() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.submit_request("dan", "revoke")
+    org.approve(org.submit_request("rita", "revoke"), "alice")
+
+    [effect] = list_interruptions(context_of(org), at=org.now)
+    assert effect_text(effect) == (
+        "This change will interrupt the revoke request for widget 1.0. Its approvals (1 of 2) will be lost."
+    )

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what the screens of a policy change say about unfinished work."""
 
+import re
+from unittest.mock import Mock
+
 import pytest
 
 from quorumseal.errors import QuorumsealError
@@ -40,7 +43,7 @@ def test_many_interrupted_releases_are_counted(people: CliOrg, monkeypatch: pyte
         people.org.submit_request(version=f"1.{minor}")
 
     text = renew(people, monkeypatch).text
-    assert "2 more requests must be repeated." in text
+    assert "2 more requests will have to be repeated." in text
     assert "ask rita to run: quorumseal request widget@1.0" in text
     assert "2 more tasks are waiting. Ask everyone to run: quorumseal list" in text
 
@@ -59,3 +62,35 @@ def test_a_failed_forecast_does_not_prevent_a_change(people: CliOrg, monkeypatch
     monkeypatch.setattr("signer_agent.organization.affected_work.forecast_work", fail)
     assert "its effect on them is unknown" in people.run("alice", "policy edit --renew --yes").text
     assert people.link.proposals
+
+
+@pytest.mark.parametrize(
+    "command", ["team add erin security --yes", "team reset dan --yes", "policy edit --renew --yes"]
+)
+def test_five_open_requests_are_named_once_with_the_most_approvals_first(
+    people: CliOrg, command: str
+) -> None:
+    for minor in range(6):
+        people.org.submit_request(version=f"1.{minor}")
+    people.org.approve(people.org.submit_request(version="2.0"), "alice")
+
+    text = people.run("alice", command, exit_code=None).text
+    before, _, after = text.partition("Sign this change")
+    assert re.findall(r"widget (\d\.\d)", before) == ["2.0", "1.0", "1.1", "1.2", "1.3"]
+    assert "! This change will interrupt the release request for widget 2.0." in before
+    assert "Its approvals (1 of 2) will be lost." in before
+    assert "· This change will interrupt the release request for widget 1.0." in before
+    assert "2 more requests will have to be repeated." in before
+    assert "interrupt" not in after
+
+
+def test_an_unreadable_request_does_not_prevent_an_invitation(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    people.org.submit_request()
+    unreadable = Mock(side_effect=QuorumsealError("format.malformed"))
+    monkeypatch.setattr("quorumseal.policy.work_forecast.make_record", unreadable)
+
+    text = people.run("alice", "team reset dan --yes", exit_code=5).text
+    assert "widget" not in text
+    assert text.endswith("When dan has joined, run: quorumseal team reset dan")

@@ -39,7 +39,7 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
         == "proposal.name unknown"
     )
     signed = team.run("carol", f"policy sign {longer} --yes").text
-    assert "interrupts the release request for widget 1.0" in signed
+    assert "will interrupt the release request for widget 1.0" in signed
     shown = team.run("alice", "policy show --json").json
     assert 'deadline = "7d"' in shown["toml"]
     assert shown["proposals"] == []

@@ -188,10 +188,10 @@ def test_urgent_requests_that_the_change_would_end_are_named_first(people: CliOr
     first, _, rest = people.run("bob", propose(people, list_of(old="kept"))).text.partition(
         "Sign this change"
     )
-    assert first.startswith("! This change interrupts the hold request for widget 1.0.")
+    assert first.startswith("! This change will interrupt the hold request for widget 1.0.")
     assert "break-glass request for widget 1.1" in first
-    assert "2.0" not in first
-    assert "widget 2.0" in rest
+    assert first.index("widget 1.1") < first.index("widget 2.0")
+    assert "will interrupt" not in rest
 
 
 def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: ProcessOrg) -> None:
