@@ -9,7 +9,13 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import open_status
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.bundle_verification import verify_whole_release
-from quorumseal.rules.release_validity import Validity, applicable_revocations, needs_any_of, validity_of
+from quorumseal.rules.release_validity import (
+    Validity,
+    applicable_revocations,
+    needs_any_of,
+    needs_blocked_key,
+    validity_of,
+)
 from tests.harness.documents import DAY, revoked_keys, signer, subject
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
@@ -177,3 +183,24 @@ def test_a_commit_depends_on_a_witness_key_only_once_it_is_witnessed() -> None:
 
     org.cosign_checkpoint("bob")
     assert needs_any_of(org.ceremony_state_of(asked), keys)
+
+
+@pytest.mark.parametrize(("owner", "is_needed"), [("carol", True), ("rita", True), ("dan", False)])
+def test_a_commit_needs_the_blocked_key_of_its_approver_or_requester(owner: str, is_needed: bool) -> None:
+    org = InMemoryOrg()
+    release = org.ceremony_state_of(org.release())
+    assert not needs_blocked_key(release, org.state, org.store)
+
+    org.block(owner, "alice bob")
+    assert needs_blocked_key(release, org.state, org.store) is is_needed
+
+
+def test_a_surplus_approval_replaces_a_blocked_key_only_until_its_own_key_is_revoked() -> None:
+    org = InMemoryOrg()
+    release = org.ceremony_state_of(org.release(by="carol dan alice"))
+    org.block("carol", "alice bob")
+    assert not needs_blocked_key(release, org.state, org.store)
+
+    remaining = tuple(member for member in org.state.policy.signers if member.name != "dan")
+    org.change(signers=(*remaining, signer("dan/2", "security")), revoked_keys=revoked_keys("dan"))
+    assert needs_blocked_key(release, org.state, org.store)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests how the dashboard shows vetoes, and endings that nobody signed."""
+"""Tests how the dashboard shows vetoes, key blocks, and endings that nobody signed."""
 
 from tests.coordinator.dashboard.harness import FOUNDED, showing
 from tests.harness.documents import DAY
@@ -83,3 +83,15 @@ def test_the_audit_page_finds_vetoes_from_earlier_periods_and_vetoes_without_req
 
     assert "alice and dan approved widget@1.0, which carol had vetoed" in text
     assert "carol's comments on widget@2.0 are missing or unreadable" in text
+
+
+def test_a_release_that_needs_a_blocked_key_has_a_badge_and_a_banner() -> None:
+    org = org_with_findings()
+    org.release()
+    org.block("carol", "alice bob")
+
+    text = text_of(org)
+
+    assert "widget 1.0 is approved, but depends on a blocked key." in text
+    assert "Your users trust that key until it is revoked." in text
+    assert "Key blocked" in text_of(org, "/releases")

@@ -42,7 +42,7 @@ def test_policy_sign_does_not_recommend_a_proposal_that_a_thief_signed(people: C
 
     assert "Your key has already signed this proposal on another computer" in screen
     assert "Change the policy's expiry" in screen
-    assert "quorumseal key block alice" in screen
+    assert "quorumseal key block alice --reason TEXT" in screen
     assert name_of(proposal) not in screen
 
 
@@ -185,7 +185,7 @@ def test_an_owner_with_a_spare_key_is_told_which_keys_need_a_second_person(peopl
     assert answer["blocked"] == ["dan"]
     assert [digits for digits in DAN if digits in waiting] == DAN[1:]
     assert [digits for digits in DAN if digits in blocked] == DAN[:1]
-    assert screen.endswith("Ask a colleague to run: quorumseal key block dan")
+    assert screen.endswith("Ask a colleague to run: quorumseal key block dan --reason TEXT")
 
 
 def test_a_repeated_block_is_not_reported_as_a_new_signature(people: CliOrg) -> None:
