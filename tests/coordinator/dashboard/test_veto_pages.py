@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests how the dashboard shows vetoes, and endings that nobody signed."""
+"""Tests how the dashboard shows vetoes, key blocks, and endings that nobody signed."""
 
 from quorumseal.statements.notes import RequestNotes
 from tests.coordinator.dashboard.harness import FOUNDED, showing
@@ -113,3 +113,15 @@ def test_a_ticket_is_shown_once_if_a_repeated_request_has_the_same_one() -> None
 
     assert text.count("Ticket for the release REL-8") == 1
     assert text.count("Ticket for the release REL-9") == 1
+
+
+def test_a_release_that_needs_a_blocked_key_has_a_badge_and_a_banner() -> None:
+    org = org_with_findings()
+    org.release()
+    org.block("carol", "alice bob")
+
+    text = text_of(org)
+
+    assert "widget 1.0 is approved, but depends on a blocked key." in text
+    assert "Your users trust that key until it is revoked." in text
+    assert "Key blocked" in text_of(org, "/releases")
