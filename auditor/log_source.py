@@ -3,7 +3,7 @@
 
 from argparse import ArgumentParser
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from datetime import UTC, datetime
 from itertools import takewhile
 from math import inf
@@ -30,6 +30,7 @@ from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.replay.policy_lookup import all_policies
 from quorumseal.rpc.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.rpc.transport import LogPage
+from quorumseal.terminal.status_line import has_status_line
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.trust_context import read_trust_file
@@ -137,7 +138,7 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             agent = stack.enter_context(open_agent(options, waits_seconds=inf))
             pins = trust or agent.require_trust()
             sync_error = _try_sync(agent)
-            replay = stack.enter_context(_replay(agent.copy(), "Your copy of the log", pins.root))
+            replay = stack.enter_context(_replay_own_copy(agent, pins.root))
             attachments = None if sync_error else agent.attachments
             audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
         else:
@@ -147,7 +148,7 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             else:
                 pins, sync_error = _find_own_trust(options)
             is_complete = source.is_pack and read_manifest(source.copy).period.contains(source.period)
-            replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pins.root))
+            replay = stack.enter_context(_replay_copy(source.copy, pins.root))
             audit = AuditContext(replay, source.period, is_partial=not is_complete)
 
         if sync_error is not None:
@@ -191,7 +192,7 @@ def _compare_with_own_agent(audit: AuditContext, options: SourceOptions, *, need
 
         if state is None or first_root not in state.signed.root_digests:
             return
-        with _replay(agent.copy(), "Your copy of the log", first_root) as own_replay:
+        with _replay_own_copy(agent, first_root) as own_replay:
             compare_own_copy(audit, AuditContext(own_replay, Period()))
 
 
@@ -250,11 +251,32 @@ def _read(path: str) -> Iterator[Item]:
     return read_pack(path) if Path(path).is_dir() else read_transfer_file(path)
 
 
+def _replay_own_copy(agent: Agent, pinned: str) -> AbstractContextManager[Replay]:
+    return _replay(agent.copy(), "Your copy of the log", pinned, total=agent.state.size)
+
+
+def _replay_copy(path: str, pinned: str) -> AbstractContextManager[Replay]:
+    # A copy does not state its size, so it is read twice if someone can see the progress.
+    total = _count_entries(path) if has_status_line() else 0
+    return _replay(_read(path), shell_quote(path), pinned, total=total)
+
+
+def _count_entries(path: str) -> int:
+    """Count a copy's entries without verifying them, and without reading the attachments that follow them."""
+    count = 0
+    with suppress(QuorumsealError):  # The replay reports the first problem, which may precede this one.
+        for item in _read(path):
+            if not isinstance(item, LogPage):
+                break
+            count += len(item.entries)
+    return count
+
+
 @contextmanager
-def _replay(items: Iterable[Item], name: str, pinned: str) -> Iterator[Replay]:
+def _replay(items: Iterable[Item], name: str, pinned: str, *, total: int = 0) -> Iterator[Replay]:
     with open_temporary_store() as store:
         try:
-            replay = Replay(items, store, at=datetime.now(UTC))
+            replay = Replay(items, store, at=datetime.now(UTC), total=total)
         except UserFacingError:
             raise
         except QuorumsealError as error:
@@ -285,7 +307,7 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
         if not Path(path).is_dir() and not is_transfer_file(path):
             compare_document(audit, path)
         elif any(isinstance(item, LogPage) for item in _read(path)):
-            with _replay(_read(path), name, audit.state.signed.root_digests[0]) as other:
+            with _replay_copy(path, audit.state.signed.root_digests[0]) as other:
                 compare_copy(audit, AuditContext(other, Period()), name)
         elif any(isinstance(item, SplitViewProof) for item in _read(path)):
             proofs = (item for item in _read(path) if isinstance(item, SplitViewProof))

@@ -47,13 +47,15 @@ def busy_terminal() -> Iterator[Terminal]:
         yield terminal
 
 
-@pytest.mark.parametrize("command", ["request", "review", "approve", "fetch", "verify"])
+@pytest.mark.parametrize(
+    "command", ["request", "review", "approve", "fetch", "verify", "audit check", "audit export"]
+)
 def test_a_blocked_command_shows_the_line_and_then_erases_it(
     command: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with redirect_stderr(Terminal()) as terminal:
         monkeypatch.setattr("quorumseal.cli.main._run", lambda *_: terminal.wait_for("Working"))
-        main([command])
+        main(command.split())
 
     assert terminal.getvalue().endswith(ERASE)
 
