@@ -12,6 +12,7 @@ from playwright.sync_api import sync_playwright
 from auditor import report
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection
+from quorumseal.record.finding_types import fact, warning
 from quorumseal.rpc.transfer_files import write_transfer_file
 from tests.auditor.exception_history import eventful
 from tests.auditor.forced_entries import count_blocked_key
@@ -19,6 +20,7 @@ from tests.auditor.harness import auditable_org, check, export_for_audit, run
 from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, OVERFLOWS, VIOLATIONS
 from tests.coordinator.dashboard.injection_strings import HOSTILE
 from tests.harness.documents import DAY, HOUR, names, need, revoked_keys, subject
+from tests.harness.findings import SCRIPT
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 
 pytestmark = pytest.mark.slow
@@ -183,6 +185,32 @@ def test_the_top_of_the_report_names_whatever_is_missing(monkeypatch: pytest.Mon
     assert "Met rule 1" in text_of("widget@1.0")
 
 
+def test_the_report_names_each_accepted_warning_and_only_those_who_accepted_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    org = auditable_org()
+    module = warning("new-module", "New <b>modules</b>", ["x" * 200] * 6)
+    before_theft = org.state.witness_state.head
+    request = org.approve(org.submit_request(), "bob", notes=org.decision_notes(module, fact("size", "Tiny")))
+    org.approve(request, "dan", notes=org.decision_notes(module, SCRIPT))
+    org.reject(org.approve(org.submit_request(version="2.0"), "bob", notes=org.decision_notes(module)), "dan")
+    others = tuple(signer for signer in POLICY.signers if signer.name != "dan")
+    org.change(signers=others, revoked_keys=revoked_keys("dan", before_theft))
+
+    write_report(org)
+
+    release = text_of("widget@1.0")
+    assert "Critical finding script accepted by dan (by a revoked key) A new script runs node" in release
+    assert "Warning new-module accepted by bob, dan (by a revoked key) New <b>modules</b> xxx" in release
+    assert "Tiny" not in release
+    assert "accepted" not in text_of("widget@2.0")
+    assert re.search("shortens long quoted texts They are under: .*widget@1.0.", text_of())
+
+    monkeypatch.setattr(report, "MAX_DETAILED_REPORT_BYTES", 1000)
+    write_report(org)
+    assert text_of("widget@1.0").endswith("Warning new-module accepted by bob, dan (by a revoked key)")
+
+
 def test_three_thousand_ordinary_releases_fit_into_ten_megabytes_with_their_details() -> None:
     org = auditable_org()
     sizes = []
@@ -219,7 +247,11 @@ def test_a_report_with_hostile_text_is_inert_fits_the_viewport_and_passes_wcag_c
     org = eventful()
     hostile = org.request_notes("\n".join(HOSTILE), ticket=HOSTILE[0])
     org.release("3.2", "revoke", notes=hostile)
+    findings = org.decision_notes(warning("new-module", HOSTILE[0], HOSTILE))
+    request = org.submit_request(version="9.0", waivers=names("scan"))
+    org.approve(request, "alice carol", notes=findings)
     write_report(org)
+    assert "accepted by alice, carol" in text_of("widget@9.0")
 
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox", "--disable-gpu"])
