@@ -105,13 +105,14 @@ def _describe(agent: Agent, review: Review, record: ReleaseRecord) -> tuple[Seve
 
 
 def _asks_for_the_same(agent: Agent, other: CeremonyState, request: Request) -> bool:
-    """Compare the requesters, artifacts, waivers, and lifts, and the source and targets in the policies."""
+    """Compare the requesters, artifacts, waivers, and lifts, and the policies' source, CI job, and targets."""
     require_readable(other.notes)
-    old_targets = require_settings(other.policy).targets_for(request)
-    new_targets = require_settings(agent.state.policy).targets_for(request)
+    old_settings = require_settings(other.policy)
+    new_settings = require_settings(agent.state.policy)
     return (
         _contents_of(other.request) == _contents_of(request)
-        and old_targets == new_targets
+        and old_settings.job_of(request.product) == new_settings.job_of(request.product)
+        and old_settings.targets_for(request) == new_settings.targets_for(request)
         and has_same_terms(request, other.policy, agent.state.policy)
     )
 

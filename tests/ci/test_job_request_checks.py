@@ -575,6 +575,23 @@ def test_a_repeated_job_request_mentions_the_earlier_approval_only_for_the_same_
     assert ("You approved these same files" in shown) == (change != "another commit")
 
 
+def test_a_job_request_from_another_repository_does_not_mention_the_earlier_approval(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(people, issuer)
+    people.run("alice", "approve widget@1.0 --yes")
+    job = replace(issuer.job("widget", "ci"), repository="github.com/other/fork", repository_id="999")
+    people.org.change(notes=replace(people.org.settings, jobs=(job,)).to_json())
+    people.org.now -= MINUTE
+    workflow = f"other/fork/{job.workflow}@refs/tags/v1.0"
+    token = mint_token(people, issuer, repository_id="999", workflow_ref=workflow)
+    log_job_request(people, issuer, {TOKEN_FILE: token})
+
+    shown = people.run("alice", "review widget@1.0").text
+    assert "github.com confirms: bob pushed v1.0" in shown
+    assert "You approved these same files" not in shown
+
+
 def test_a_job_request_for_another_person_does_not_mention_the_earlier_approval(
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
