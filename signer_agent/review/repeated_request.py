@@ -105,7 +105,7 @@ def _describe(agent: Agent, review: Review, record: ReleaseRecord) -> tuple[Seve
 
 
 def _asks_for_the_same(agent: Agent, other: CeremonyState, request: Request) -> bool:
-    """Compare the requesters, artifacts, waivers, and lifts, and the policies' source, CI job, and targets."""
+    """Compare what the requests ask for, and the source, CI job, and targets in their policies."""
     require_readable(other.notes)
     old_settings = require_settings(other.policy)
     new_settings = require_settings(agent.state.policy)

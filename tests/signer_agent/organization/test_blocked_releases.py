@@ -24,6 +24,7 @@ def test_only_a_release_that_needs_a_blocked_key_loses_its_check_mark(people: Cl
     assert "! widget@1.1 approved, but depends on a blocked key" in listed
     shown = people.run("rita", "show widget@1.1").text
     assert shown.startswith("! widget 1.1 is approved, but depends on a blocked key.")
+    assert "✓ engineering alice ! security dan (key blocked)" in shown
 
 
 def test_a_block_names_the_five_newest_releases_that_need_the_key(people: CliOrg) -> None:
