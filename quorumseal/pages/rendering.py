@@ -76,9 +76,9 @@ def _make_visible(value: object) -> object:
     return value if isinstance(value, Markup) else visible(str(value), limit=MAX_TEXT_CHARS)
 
 
-def _lines(text: str) -> list[Markup]:
+def _lines(text: str, max_lines: int | None = None) -> list[Markup]:
     """Split text into a limited number of escaped lines. The last line says how much text was omitted."""
-    *first, last = text[:MAX_TEXT_CHARS].split("\n", _MAX_LINES - 1)
+    *first, last = text[:MAX_TEXT_CHARS].split("\n", (max_lines or _MAX_LINES) - 1)
     lines = [visible(line, limit=len(line)) for line in first]
 
     rest = last.replace("\n", " ") + text[MAX_TEXT_CHARS:]

@@ -185,6 +185,16 @@ def test_the_top_of_the_report_names_whatever_is_missing(monkeypatch: pytest.Mon
     assert "Met rule 1" in text_of("widget@1.0")
 
 
+def test_the_report_keeps_each_line_of_the_longest_excerpt_of_a_warning_apart() -> None:
+    org = auditable_org()
+    changed = warning("controlling-file", "Changed files", [f"line {number}" for number in range(16)])
+    org.approve(org.submit_request(), "bob dan", notes=org.decision_notes(changed))
+
+    write_report(org)
+
+    assert "line 14<br>line 15" in Path("report.html").read_text()
+
+
 def test_the_report_names_each_accepted_warning_and_only_those_who_accepted_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
