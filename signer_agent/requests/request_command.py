@@ -111,8 +111,11 @@ def _repeat_unfinished(options: Options) -> int:
             duty for duty in duties if duty.step.action in REPEATING_ACTIONS and not duty.step.needs_files
         )
         if not queue:
-            reason = "You have no request to repeat"
-            next_step = "For a new request, give the release and its files. To see what is left to do, run:"
+            reason = "No request is waiting for you to repeat it"
+            next_step = (
+                "To repeat an expired request, give its release. For a new request, also give the files. "
+                "To see what is left to do, run:"
+            )
             raise UserFacingError("release.unknown", reason, next_step, command=context.command("list"))
 
         return run_queue(context, queue, lambda release: _repeat(context, release, queue[release], options))

@@ -79,7 +79,7 @@ def test_a_request_is_not_repeated_after_a_dropped_cancellation(approved: CliOrg
     approved.org.change()
 
     assert "the request can be repeated" in approved.run("rita", "list").text
-    assert "no request to repeat" in approved.refused("rita", "request").text
+    assert "No request is waiting for you to repeat it" in approved.refused("rita", "request").text
     refused = approved.refused("rita", "request widget@1.0 --yes")
     assert refused.code_and_cause == "request.not_repeatable objection"
 
