@@ -19,7 +19,8 @@ from coordinator.storage.tables import attachments, papers
 from coordinator.storage.transaction import IndexCache, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
-from quorumseal.replay.log_state import LogState, append_entry, start_log
+from quorumseal.replay.appending import append_entry, start_log
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import MemoryStore, StoredLog
 from quorumseal.replay.seals import is_effective
 from quorumseal.rpc.transfer_files import Item

@@ -23,8 +23,9 @@ from quorumseal.proofs.log.merkle import (
     prove_inclusion,
 )
 from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
-from quorumseal.replay.log_state import LogState, read_snapshot, write_snapshot
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredLog
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 
 
 def grow_tree(tree: Frontier, entries: Iterable[bytes]) -> tuple[Frontier, list[bytes]]:

@@ -20,8 +20,8 @@ from quorumseal.record.next_steps import NextStep, PendingAction, UnloggedFacts
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState, RequestRecord, make_record
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.replay import index_keys
+from quorumseal.replay.appending import stage_unsigned_policy
 from quorumseal.replay.ceremony_state import EndReason, ceremonies_of, load_ceremony
-from quorumseal.replay.log_state import stage_unsigned_policy
 from quorumseal.replay.log_store import LogHistory, MemoryStore, StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.work import has_unfinished_stop

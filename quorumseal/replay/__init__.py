@@ -2,7 +2,7 @@
 """Derives an organization's state from its log.
 
 The log is the only source of truth. Everything else is derived by replaying its entries in order, with a
-function that takes a ``LogState`` and an entry and returns the next ``LogState`` (see ``log_state``). The
+function that takes a ``LogState`` and an entry and returns the next ``LogState`` (see ``appending``). The
 coordinator, every signer's agent, and the audit run this same code, and then apply ``quorumseal.rules`` to
 the result. The code is pure: the caller passes in the time and the store.
 
@@ -12,7 +12,7 @@ request, and the commit or abort entry that ends it.) The past stays in a store 
 is saved, the replay attaches index keys to it (``index_keys``), and the rules use those keys to load past
 ceremonies, policies, and outcomes on demand (``ceremony_state``, ``policy_lookup``, and ``outcome_list``). An
 entry gets an index key only if it takes effect, so a forged entry in the log cannot show up in a query
-result.
+result. ``log_state`` defines the state, ``indexing`` chooses the keys, and ``snapshots`` saves a state.
 
 Each new entry must first pass the kernel's rules for witnesses (W1 to W5 in docs/reference/specification.md).
 An entry that fails them is never stored. The kernel does not interpret entries of the type ``note``, so this

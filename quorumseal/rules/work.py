@@ -78,12 +78,12 @@ def _find_work(
     in_time = (interruption for interruption in interruptions if at < interruption.deadline)
     for version in dict.fromkeys((interruption.product, interruption.version) for interruption in in_time):
         # A thief can leave hundreds of stops behind, and every release asks about all of them.
-        if version not in state.abandoned_work:
-            state.abandoned_work[version] = find_abandoned_work(
+        if version not in state.abandoned_work_cache:
+            state.abandoned_work_cache[version] = find_abandoned_work(
                 ceremonies_of(history, *version), state, history
             )
 
-        yield from (work for work in state.abandoned_work[version] if is_in_time(work, at=at))
+        yield from (work for work in state.abandoned_work_cache[version] if is_in_time(work, at=at))
 
 
 def has_unfinished_stop(release: Request, state: LogState, history: LogHistory, *, at: datetime) -> bool:

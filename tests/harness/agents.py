@@ -16,7 +16,7 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKey
-from quorumseal.replay.log_state import append_entry, start_log
+from quorumseal.replay.appending import append_entry, start_log
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
 from quorumseal.rpc.recipients import NotificationStatus

@@ -28,10 +28,11 @@ from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.replay.appending import append_entry
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.replay.cosignatures import header_for
 from quorumseal.replay.key_blocks import keys_of
-from quorumseal.replay.log_state import LogState, append_entry, outcomes_of
+from quorumseal.replay.log_state import LogState, outcomes_of
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.stops import cosigners_of
 from quorumseal.replay.vetoes import vetoes_of

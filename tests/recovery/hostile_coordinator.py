@@ -19,7 +19,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import EntryType, read_body
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.replay import log_state, vetoes
+from quorumseal.replay import appending, vetoes
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules import state_machine, termination
@@ -120,7 +120,7 @@ def compromising(machines: Machines, version: str) -> Iterator[HostileCoordinato
         patch.setattr(rollback_detector, "_find_loss", lambda *_: None)
         patch.setattr(state_machine, "check_admissible", lambda *_, **__: None)
         patch.setattr(termination, "check_version", lambda *_, **__: None)
-        patch.setattr(log_state, "check_vetoes", check_vetoes_in_agents)
+        patch.setattr(appending, "check_vetoes", check_vetoes_in_agents)
         yield HostileCoordinator(machines, version)
         machines.stop_coordinator()
     shutil.rmtree(machines.coordinator_directory)

@@ -21,7 +21,7 @@ from quorumseal.kernel.status_file import VerifiedStatus
 from quorumseal.policy import policy_edits
 from quorumseal.policy.key_and_release_history import CommitTimes
 from quorumseal.release_key import policy_receipts
-from quorumseal.replay import index_keys, log_state, vetoes
+from quorumseal.replay import appending, index_keys, vetoes
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_state import LogState
@@ -96,13 +96,13 @@ def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
 
 def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
     """Any new policy ends all blocks. This design was rejected, and no version had it."""
-    fixed_adopted = log_state._stage_policy
+    fixed_adopted = appending._stage_policy
 
-    def adopted(*arguments: Any, **options: Any) -> log_state.StagedEntry:
+    def adopted(*arguments: Any, **options: Any) -> appending.StagedEntry:
         staged = fixed_adopted(*arguments, **options)
         return replace(staged, state=replace(staged.state, blocked=frozenset()))
 
-    patch.setattr(log_state, "_stage_policy", adopted)
+    patch.setattr(appending, "_stage_policy", adopted)
 
 
 def forget_absent_witnesses(patch: pytest.MonkeyPatch) -> None:

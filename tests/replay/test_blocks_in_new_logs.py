@@ -7,8 +7,8 @@ import pytest
 
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.witness_checks import PolicyEntryBody
+from quorumseal.replay.appending import append_entry
 from quorumseal.replay.key_blocks import keys_of
-from quorumseal.replay.log_state import append_entry
 from quorumseal.rules.proposals import Proposal, build_signed_policy
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key

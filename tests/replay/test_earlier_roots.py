@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import pytest
 
-from quorumseal.replay.log_state import append_entry
+from quorumseal.replay.appending import append_entry
 from tests.harness.agents import code_of
 from tests.harness.damaged_roots import DAMAGES, Damage, with_roots
 from tests.harness.in_memory_org import ROOT, InMemoryOrg, witnessed_log

@@ -11,6 +11,7 @@ from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of, read_
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.proofs.strict_json.values import read_instant
 from quorumseal.replay import index_keys
+from quorumseal.replay.appending import append_entry, start_log
 from quorumseal.replay.ceremony_state import (
     EndReason,
     ceremonies_of,
@@ -18,16 +19,10 @@ from quorumseal.replay.ceremony_state import (
     newest_releases,
     update_ceremony,
 )
-from quorumseal.replay.log_state import (
-    LogState,
-    append_entry,
-    outcomes_of,
-    read_snapshot,
-    start_log,
-    write_snapshot,
-)
+from quorumseal.replay.log_state import LogState, outcomes_of
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.policy_lookup import all_logs, all_policies, load_policy
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.replay.statement_checks import is_logged
 from quorumseal.rules.proposals import build_signed_policy
 from quorumseal.statements.notes import Extension, KeyBlock, Report, Unreadable
@@ -59,7 +54,7 @@ def test_replay_with_a_snapshot_reload_after_each_entry_matches_the_conformance_
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The seal is not part of the specification, so the cases have none. test_seals.py covers it.
-    monkeypatch.setattr("quorumseal.replay.log_state._check_new_log", lambda *_: None)
+    monkeypatch.setattr("quorumseal.replay.appending._check_new_log", lambda *_: None)
     told = LOGS[name]
     store = MemoryStore()
     at = read_instant(told["at"])

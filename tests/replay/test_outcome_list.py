@@ -10,10 +10,11 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, Outcome, Revocation, heads_of, read_entry
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay import index_keys, policy_lookup
-from quorumseal.replay.log_state import outcomes_of, read_snapshot, revocations_of, write_snapshot
+from quorumseal.replay.log_state import outcomes_of, revocations_of
 from quorumseal.replay.log_store import MemoryStore, StoredEntry
 from quorumseal.replay.outcome_list import outcome_of
 from quorumseal.replay.policy_lookup import LoggedPolicy, load_policy, policy_with_digest
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from tests.harness.documents import START
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 
@@ -33,7 +34,7 @@ def org_that_inherited(*outcomes: Outcome) -> InMemoryOrg:
     """Start a log with arbitrary outcomes, which only the kernel checks."""
     org = InMemoryOrg()
     proposal = org.propose(log=witnessed_log(origin="acme/2"), seen=heads_of(outcomes)[-1])
-    with patch("quorumseal.replay.log_state._check_new_log"):
+    with patch("quorumseal.replay.appending._check_new_log"):
         org.force_policy(replace(proposal, inherited=outcomes))
     return org
 

@@ -9,7 +9,8 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation, heads_of
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.replay.log_state import outcomes_of, start_log
+from quorumseal.replay.appending import start_log
+from quorumseal.replay.log_state import outcomes_of
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.rules.proposals import Proposal
 from tests.harness.agents import branch_of

@@ -10,8 +10,9 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.policy.key_and_release_history import CommitTimes
 from quorumseal.replay import index_keys
-from quorumseal.replay.log_state import append_entry, read_snapshot, write_snapshot
+from quorumseal.replay.appending import append_entry
 from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rules.bundle_verification import verify_whole_release
 from tests.harness.agents import branch_of, code_of
 from tests.harness.documents import DAY, MINUTE, names, signer

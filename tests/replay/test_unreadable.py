@@ -10,7 +10,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.replay.log_state import read_snapshot, write_snapshot
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rules.deadlines import commits_at
 from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.statements.notes import (

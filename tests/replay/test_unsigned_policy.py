@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.witness_checks import PolicyEntryBody
-from quorumseal.replay.log_state import stage_entry, stage_unsigned_policy
+from quorumseal.replay.appending import stage_entry, stage_unsigned_policy
 from quorumseal.rules.proposals import build_signed_policy
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 

@@ -7,9 +7,10 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.replay.appending import append_entry, start_log
 from quorumseal.replay.cosignatures import open_cosignature
-from quorumseal.replay.log_state import append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.replay.statement_checks import MAX_PAYLOAD_BYTES, find_decided_request
 from quorumseal.rules.proposals import Enrollment, check_valid_successor, open_enrollment
 from quorumseal.statements.notes import Extension, Report

@@ -8,7 +8,8 @@ import pytest
 
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import find_ceremonies
-from quorumseal.replay.log_state import read_snapshot, revocations_of, write_snapshot
+from quorumseal.replay.log_state import revocations_of
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.state_machine import next_timer_at
 from quorumseal.rules.termination import find_end_reason

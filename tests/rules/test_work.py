@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from quorumseal.replay.log_state import read_snapshot, write_snapshot
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rules.work import list_interrupted_work
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY, MINUTE, rejection, revoked_keys, sign, subject

@@ -13,8 +13,9 @@ from quorumseal.proofs.signatures import authenticators, mldsa44
 from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_VALUES, canonical_json
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.replay.log_state import outcomes_of, read_snapshot, write_snapshot
+from quorumseal.replay.log_state import outcomes_of
 from quorumseal.replay.policy_lookup import is_planned_log
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rules import admission
 from quorumseal.rules.bundle_builder import make_status
 from quorumseal.statements import size_limits

@@ -16,7 +16,7 @@ from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.replay.log_state import apply_note, stage_entry, start_log
+from quorumseal.replay.appending import apply_note, stage_entry, start_log
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rpc.transfer_files import Item

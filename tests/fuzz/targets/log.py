@@ -30,10 +30,12 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.request_summary import record_requests
 from quorumseal.release_key.platform_statement import open_statement, write_statement
+from quorumseal.replay.appending import append_entry, start_log
 from quorumseal.replay.ceremony_state import load_ceremony
-from quorumseal.replay.log_state import LogState, append_entry, read_snapshot, start_log, write_snapshot
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.policy_lookup import read_policy
+from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
 from quorumseal.statements.notes import Extension, KeyBlock

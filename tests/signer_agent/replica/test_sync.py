@@ -9,7 +9,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
-from quorumseal.replay import log_state
+from quorumseal.replay import appending
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rpc.transport import LogPage
 from signer_agent.agent import Agent
@@ -160,9 +160,9 @@ def test_a_witness_keeps_its_log_and_cosigns_nothing_if_a_policy_entry_damages_a
     cosigned = list(agent_factory.link.cosigned)
 
     with monkeypatch.context() as in_coordinator:
-        in_coordinator.setattr(log_state, "_check_roots_kept", lambda *_: None)
+        in_coordinator.setattr(appending, "_check_roots_kept", lambda *_: None)
         entry = with_roots(org, org.propose(), remove_signatures)
-        org.state = log_state.append_entry(org.state, entry, org.store, at=org.now)
+        org.state = appending.append_entry(org.state, entry, org.store, at=org.now)
         org.force("status", {"head": org.state.witness_state.head})
 
     with pytest.raises(UserFacingError) as refusal:
