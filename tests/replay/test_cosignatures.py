@@ -220,6 +220,29 @@ def test_witnessed_since_finds_new_bundles_even_if_they_were_witnessed_out_of_or
     assert since(org.state.size) == ""
 
 
+def test_a_bundle_is_new_at_its_second_cosignature_even_if_the_first_came_long_after_the_commit() -> None:
+    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    release = org.release(witness="")
+    org.wait(DAY)
+    org.cosign_checkpoint("alice")
+    bookmark = org.state.size
+
+    org.cosign_checkpoint("bob")
+
+    assert [ceremony.request for ceremony in witnessed_since(org.store, bookmark)] == [release]
+
+
+def test_the_status_file_is_published_again_when_a_witness_cosigns_the_status_of_an_idle_day() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.wait(DAY)
+    before = org.state
+
+    org.cosign_checkpoint()
+
+    assert changes_publication(before, org.state)
+
+
 def test_only_witnesses_revocations_and_policies_change_what_is_published() -> None:
     org = InMemoryOrg()
 

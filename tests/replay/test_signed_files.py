@@ -11,7 +11,7 @@ from tests.harness.documents import sign, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import OK
 from tests.release_key.harness import listing
-from tests.rules.delivery_helpers import SIGNED_FILE, SITE, report_signed, signed_list, with_targets
+from tests.rules.delivery_helpers import SIGNED_FILE, SITE, report, report_signed, signed_list, with_targets
 from tests.rules.submission_helpers import attempt
 
 EVIL = subject("evil.exe", b"evil")
@@ -36,6 +36,13 @@ def test_the_lists_of_one_release_have_a_quota(org: InMemoryOrg, monkeypatch: py
     publisher = SITE.publisher or ""
     assert attempt(org, org.declare, Receipt, publisher, signed=last, **fields) == "statement.too_large"
     assert attempt(org, org.declare, Receipt, publisher, **fields) == OK
+
+
+def test_a_publisher_can_report_a_list_after_it_reported_the_start_without_one(org: InMemoryOrg) -> None:
+    request = org.release()
+    assert report(org, request, "started") == OK
+
+    assert report_signed(org, request, signed_list(request)) == OK
 
 
 def test_a_list_is_logged_once_for_each_target_and_never_counts_as_approved(org: InMemoryOrg) -> None:

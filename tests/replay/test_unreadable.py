@@ -16,6 +16,7 @@ from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.statements.notes import (
     DecisionNotes,
     Extension,
+    Report,
     RequestNotes,
     Unreadable,
     attachments_of,
@@ -94,6 +95,16 @@ def test_members_still_reject_block_hold_and_cosign(org: InMemoryOrg) -> None:
     org.block("dan", "alice bob")
     assert {key("dan").id, key("dan/witness").id} <= org.state.blocked
     assert org.ceremony_state_of(org.release(action="hold")).is_witnessed
+
+
+def test_an_incident_report_is_accepted_under_unreadable_settings() -> None:
+    org = InMemoryOrg()
+    emergency = org.release(action="break-glass")
+    org.change_by_newer_version()
+
+    report = org.declare(Report, "alice", request=emergency.digest, text=org.attach("An outage."))
+
+    assert org.ceremony_state_of(emergency).declarations(Report) == [report]
 
 
 def test_blocks_begin_and_end_in_the_same_way_under_unreadable_settings() -> None:

@@ -54,6 +54,13 @@ def declares(org: InMemoryOrg, kind: Any, by: str, **fields: Any) -> str:
     return sends(org, sign(kind(signer=by.partition("/")[0], signed_at=org.now, **fields), by), key(by))
 
 
+def force_approvals(org: InMemoryOrg, asked: Request, by: str = "alice carol") -> Request:
+    """Log an approval by each key in ``by``, as a coordinator would that then withholds the commit."""
+    for label in by.split():
+        org.force("statement", approval(label, asked, org.now, ROLES).to_json(), asked)
+    return asked
+
+
 def org_with(**settings: Any) -> InMemoryOrg:
     return InMemoryOrg(notes=replace(SETTINGS, **settings).to_json())
 

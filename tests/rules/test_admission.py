@@ -243,6 +243,18 @@ def test_repeatedly_requesting_and_canceling_hits_a_daily_limit_per_requester(
     assert asks(org, version="2") == OK
 
 
+def test_a_requester_who_hit_the_daily_limit_can_request_again_days_later(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 1)
+    org = InMemoryOrg()
+    org.cancel(org.submit_request(), "rita")
+    assert asks(org, version="2") == "request.quota failed_requests"
+
+    org.wait(2 * DAY)
+    assert asks(org, version="2") == OK
+
+
 def org_ready_for(action: str) -> InMemoryOrg:
     """Return an organization in which the action can be requested for the versions 3 and 4."""
     org = InMemoryOrg()
@@ -311,6 +323,30 @@ def test_an_approval_without_a_waived_check_is_admitted() -> None:
     assert approves(org, org.submit_request(waivers=names("scan")), "carol") == OK
 
 
+def test_a_passkey_can_approve_in_a_role_with_checks_after_a_colleague_ran_them() -> None:
+    org = org_releasing(quorum=(need("engineering", 2, "scan"),))
+    asked = org.approve(org.submit_request(), "alice", checks="scan")
+
+    assert approves(org, asked, "bob/phone") == OK
+    assert org.ceremony_state_of(asked).is_committed
+
+
+def test_an_approver_with_two_roles_needs_the_checks_of_only_one() -> None:
+    org = org_releasing(quorum=TWO_AND_A_SCAN)
+    org.change(signers=(*POLICY.signers, signer("erin", "engineering security")))
+
+    assert approves(org, org.submit_request(), "erin", "engineering security") == OK
+
+
+def test_a_signer_whose_key_was_blocked_can_add_a_surplus_approval_with_a_spare_key() -> None:
+    org = InMemoryOrg()
+    asked = org.approve(org.submit_request(), "dan carol")
+    org.block("dan", "dan", keys=frozenset({key("dan").id}))
+    org.wait(MINUTE)
+
+    assert approves(org, asked, "dan/spare") == OK
+
+
 def test_a_second_approval_by_a_signer_is_refused_unless_it_upgrades_a_passkey_approval() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
@@ -330,6 +366,16 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
     assert approves(org, asked, "bob") == "ceremony.full"
     assert rejects(org, asked, "bob") == OK
     assert approves(org, asked, "carol") == OK
+
+
+def test_a_surplus_approval_stays_refused_after_needed_ones_have_exceeded_the_limit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_SPARE_DECISIONS", 1)
+    org = org_releasing(quorum=TWO_AND_A_SCAN)
+    asked = org.approve(org.submit_request(), "alice carol", checks="scan")
+
+    assert approves(org, asked, "dan", checks="scan") == "ceremony.full"
 
 
 def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:

@@ -88,6 +88,19 @@ def test_an_overdue_incident_report_blocks_the_next_break_glass_request() -> Non
     assert asks(org, action="break-glass", version="3") == OK
 
 
+def test_the_time_for_an_incident_report_starts_at_the_commit_and_not_at_the_request() -> None:
+    org = InMemoryOrg()
+    emergency = org.submit_request(action="break-glass")
+    org.wait(HOUR)
+    org.approve(emergency)
+    org.wait(WINDOW)
+
+    org.wait(org.settings.report_within - MINUTE)
+    assert asks(org, action="break-glass", version="2") == OK
+    org.wait(MINUTE)
+    assert asks(org, action="break-glass", version="3") == "break_glass.report_due"
+
+
 def test_break_glass_release_is_ratified_when_the_regular_quorum_approves_its_files() -> None:
     org = InMemoryOrg()
     emergency = org.ceremony_state_of(org.release(action="break-glass"))
@@ -96,6 +109,16 @@ def test_break_glass_release_is_ratified_when_the_regular_quorum_approves_its_fi
     org.wait(HOUR)
     org.approve(regular)
     assert find_ratification_time(emergency, org.store) == org.now
+
+
+def test_break_glass_release_is_not_ratified_by_a_regular_request_that_expires() -> None:
+    org = InMemoryOrg()
+    emergency = org.ceremony_state_of(org.release(action="break-glass"))
+    regular = org.approve(org.submit_request(), "alice")
+    org.wait(3 * DAY)
+
+    assert org.ceremony_state_of(regular).ending is EndReason.EXPIRED
+    assert find_ratification_time(emergency, org.store) is None
 
 
 def test_break_glass_release_is_not_ratified_by_a_later_release_of_other_files() -> None:

@@ -11,10 +11,11 @@ from quorumseal.rules.state_machine import next_timer_at
 from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import PolicySettings
-from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rule
+from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, names, rule
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES, ROLES, InMemoryOrg
 from tests.kernel.results import OK, TICK
 from tests.rules.delivery_helpers import INDEX
+from tests.rules.staff_changes import change_rule
 from tests.rules.submission_helpers import approves, rejects
 
 
@@ -94,3 +95,15 @@ def test_the_default_deadline_is_shortened_only_for_a_product_with_a_publisher(
     settings = PolicySettings(deadline=40 * DAY, targets=(INDEX,))
     deadline, _ = plan_times(None, product, None, settings, at=START)
     assert deadline == START + days * DAY
+
+
+def test_if_an_approver_withdraws_the_veto_window_starts_at_the_approval_that_replaces_theirs() -> None:
+    org = InMemoryOrg()
+    change_rule(org, "break-glass", veto=names("security"))
+    emergency = org.approve(org.submit_request(action="break-glass"), "alice carol")
+    org.wait(5 * MINUTE)
+    org.approve(emergency, "bob")
+
+    org.reject(emergency, "alice")
+
+    assert next_timer_at(org.state) == org.now + org.settings.veto_window

@@ -8,6 +8,7 @@ from tests.harness.documents import MINUTE, approval, names, rejection
 from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg, witnessed_log
 from tests.rules.delivery_helpers import INDEX, SIGNERS, notes_with
 from tests.rules.staff_changes import change_rule
+from tests.rules.submission_helpers import force_approvals
 
 
 def test_the_date_of_a_rejection_does_not_move_the_veto_window() -> None:
@@ -33,6 +34,21 @@ def test_an_earlier_regular_approval_does_not_ratify_an_emergency() -> None:
     ceremony = org.ceremony_state_of(emergency)
     assert ceremony.is_committed
 
+    assert find_ratification_time(ceremony, org.store) is None
+
+
+def test_a_regular_approval_during_the_veto_window_does_not_ratify_an_emergency_committed_after_it() -> None:
+    org = InMemoryOrg()
+    regular = org.submit_request()
+    emergency = org.approve(org.escalate(regular))
+
+    # An honest coordinator would end the emergency as superseded.
+    org.force("commit", None, force_approvals(org, regular))
+    org.now += org.settings.veto_window
+    org.force("commit", None, emergency)
+
+    ceremony = org.ceremony_state_of(emergency)
+    assert ceremony.is_committed
     assert find_ratification_time(ceremony, org.store) is None
 
 

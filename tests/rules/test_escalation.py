@@ -233,6 +233,15 @@ def test_a_request_that_has_expired_cannot_be_escalated() -> None:
     assert asks(org, "bob", "break-glass", notes=link(org, regular)) == "request.mismatch link"
 
 
+def test_a_vetoed_request_cannot_be_escalated_although_the_coordinator_keeps_it_open() -> None:
+    org = team()
+    regular = org.submit_request("ci", on_behalf_of="alice")
+    org.force("statement", rejection("carol", regular, org.now, ALL).to_json(), regular)
+
+    assert ends(org, regular) == (None,)
+    assert asks(org, "bob", "break-glass", notes=link(org, regular)) == "request.mismatch link"
+
+
 def test_an_escalation_does_not_make_the_author_an_approver() -> None:
     org = team(counts=False)
     _, emergency = pair(org, "bob")

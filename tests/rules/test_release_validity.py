@@ -7,20 +7,28 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import open_status
+from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.bundle_verification import verify_whole_release
 from quorumseal.rules.release_validity import (
     Validity,
     applicable_revocations,
+    is_published_bundle_void,
     needs_any_of,
     needs_blocked_key,
     validity_of,
 )
 from tests.harness.documents import DAY, revoked_keys, signer, subject
-from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
+from tests.harness.in_memory_org import (
+    POLICY,
+    SETTINGS,
+    InMemoryOrg,
+    start_log_that_drops_releases,
+    witnessed_log,
+)
 from tests.harness.keys import key
 from tests.kernel.results import OK, answer
-from tests.rules.submission_helpers import asks, verdict
+from tests.rules.submission_helpers import asks, force_approvals, verdict
 
 CODES = {
     Validity.GOOD: {OK},
@@ -141,6 +149,63 @@ def test_a_release_that_a_new_log_dropped_is_unlisted() -> None:
     org.change()
     org.adopt(replace(org.propose(log=witnessed_log(origin=NEW_LOG), seen=FIRST_HEAD), inherited=()))
     assert condition(org, asked) is Validity.UNLISTED
+
+
+def test_a_dropped_release_stays_unlisted_after_its_approvers_key_is_revoked() -> None:
+    org = InMemoryOrg()
+    asked = org.release(by="alice dan")
+    start_log_that_drops_releases(org)
+
+    revoke_key(org, "dan", FIRST_HEAD)
+
+    assert condition(org, asked) is Validity.UNLISTED
+
+
+def test_a_release_with_two_holds_is_held_until_the_later_one_ends() -> None:
+    org = InMemoryOrg()
+    release = org.ceremony_state_of(org.release())
+    org.release(action="hold")
+    org.wait(DAY)
+    later_hold = org.release(action="hold")
+
+    validity = validity_of(release, org.state, org.store, at=org.now)
+
+    assert validity.condition is Validity.HELD
+    assert validity.until == later_hold.signed_at + 3 * DAY
+
+
+def test_a_break_glass_bundle_that_needs_a_revoked_key_is_not_the_published_bundle() -> None:
+    org = InMemoryOrg()
+    emergency = org.release(action="break-glass", by="alice dan")
+
+    revoke_key(org, "dan", FIRST_HEAD)
+
+    assert condition(org, emergency) is Validity.REVOKED_KEY
+    assert not is_published_bundle_void(ceremonies_of(org.store, "widget", "1.0"), org.state, org.store)
+
+
+def test_the_published_bundle_is_the_one_committed_last_even_if_it_was_approved_first() -> None:
+    org = InMemoryOrg()
+    with_stolen_key = force_approvals(org, org.submit_request(), "alice dan")
+    sound = force_approvals(org, org.submit_request("bob"), "alice carol")
+    org.force("commit", None, sound)
+    org.force("commit", None, with_stolen_key)
+    org.cosign_checkpoint("bob")
+
+    revoke_key(org, "dan", FIRST_HEAD)
+
+    assert is_published_bundle_void(ceremonies_of(org.store, "widget", "1.0"), org.state, org.store)
+
+
+def test_an_unwitnessed_release_does_not_await_a_witness_again_when_another_release_does() -> None:
+    org = InMemoryOrg()
+    missed = org.release(witness="")
+    org.wait(missed.expires - org.now)
+
+    org.release("2.0", witness="")
+
+    validity = validity_of(org.ceremony_state_of(missed), org.state, org.store, at=org.now)
+    assert validity.condition is Validity.UNWITNESSED
 
 
 def test_a_commit_awaits_a_witness_until_the_request_timeout_and_is_then_unwitnessed() -> None:

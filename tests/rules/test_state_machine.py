@@ -10,6 +10,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel import tally
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.cosignatures import CosignatureTracker
 from quorumseal.replay.log_store import MemoryStore, StoredEntry
 from quorumseal.replay.statement_checks import is_logged
@@ -57,6 +58,30 @@ def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
             state_machine.refresh_status(60 * MINUTE)
         written.append(sum(stored.entry.type == "status" for stored in org.store.entries))
     assert written == [1, 2, 2]
+
+
+def test_emergencies_of_two_products_that_are_due_together_are_committed_in_one_write() -> None:
+    org = InMemoryOrg()
+    widget = org.approve(org.submit_request(action="break-glass"))
+    gadget = org.approve(org.submit_request(action="break-glass", product="gadget"))
+
+    org.wait(org.settings.veto_window)
+
+    assert org.ceremony_state_of(widget).is_committed
+    assert org.ceremony_state_of(gadget).is_committed
+
+
+def test_the_write_that_commits_an_emergency_ends_its_rivals_whether_or_not_they_are_due() -> None:
+    org = InMemoryOrg()
+    first = org.approve(org.submit_request("rita", "break-glass"))
+    also_due = org.approve(org.submit_request("alice", "break-glass"))
+    unapproved = org.submit_request("bob", "break-glass")
+
+    org.wait(org.settings.veto_window)
+
+    assert org.ceremony_state_of(first).is_committed
+    assert org.ceremony_state_of(also_due).ending is EndReason.SUPERSEDED
+    assert org.ceremony_state_of(unapproved).ending is EndReason.SUPERSEDED
 
 
 def test_resubmitting_a_statement_logs_nothing_even_after_its_request_has_ended() -> None:

@@ -13,14 +13,15 @@ from quorumseal.rules.pending_approvers import (
     possible_reviewers,
     who_could_veto,
 )
-from quorumseal.rules.termination import find_covering_stop
+from quorumseal.rules.termination import find_covering_stop, find_end_reason
 from tests.harness.documents import MINUTE, need, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
 from tests.kernel.results import OK
-from tests.rules.submission_helpers import approves, org_releasing
+from tests.rules.submission_helpers import approves, force_approvals, org_releasing
 
 ALL = {"quorum": (need("engineering", 2), need("security", 2))}
+TWO_FILES = (subject("widget.tar", b"source"), subject("widget.exe", b"program"))
 
 
 @pytest.mark.parametrize(
@@ -124,6 +125,46 @@ def test_a_revocation_covers_a_hold_but_not_the_reverse(
 
     covering = find_covering_stop(org.ceremony_state_of(asked), org.store)
     assert (covering is not None) is is_covered
+
+
+def test_a_hold_of_all_files_ends_a_request_to_hold_some_of_them() -> None:
+    org = InMemoryOrg()
+    org.release(artifacts=TWO_FILES)
+    asked = org.submit_request("bob", "hold", artifacts=TWO_FILES[:1])
+
+    org.release(action="hold", artifacts=TWO_FILES)
+
+    assert org.ceremony_state_of(asked).ending is EndReason.SUPERSEDED
+
+
+def test_a_revocation_of_some_files_does_not_end_a_request_to_revoke_more() -> None:
+    org = InMemoryOrg()
+    org.release(artifacts=TWO_FILES)
+    asked = org.submit_request("bob", "revoke", artifacts=TWO_FILES)
+
+    revocation = org.release(action="revoke", artifacts=TWO_FILES[:1])
+
+    assert org.ceremony_state_of(revocation).is_committed
+    assert org.ceremony_state_of(asked).ending is None
+
+
+def test_a_hold_that_is_committed_late_ends_a_request_that_was_made_after_its_approvals() -> None:
+    org = InMemoryOrg()
+    org.release()
+    first = force_approvals(org, org.submit_request(action="hold"))
+    second = org.submit_request("bob", "hold")
+
+    org.wait(MINUTE)
+
+    assert org.ceremony_state_of(first).is_committed
+    assert org.ceremony_state_of(second).ending is EndReason.SUPERSEDED
+
+
+def test_an_invalid_request_that_a_dishonest_coordinator_logged_must_end_as_void() -> None:
+    org = InMemoryOrg()
+    on_behalf_of_nobody = org.ceremony_state_of(org.force_request("ci"))
+
+    assert find_end_reason(on_behalf_of_nobody, org.state, org.store, at=org.now) is EndReason.VOID
 
 
 def test_a_later_release_does_not_cover_a_revocation() -> None:

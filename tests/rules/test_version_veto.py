@@ -11,9 +11,11 @@ from quorumseal.record.release_record import ReleaseState
 from quorumseal.replay.ceremony_state import EndReason, ceremonies_of
 from quorumseal.replay.discards import History, find_losses
 from quorumseal.replay.vetoes import list_vetoes
+from quorumseal.rules import admission
 from quorumseal.rules.admission import MAX_VETOES_PER_DAY
 from quorumseal.rules.termination import find_signed_end, with_signed_end
 from quorumseal.rules.work import find_abandoned_work, list_interrupted_work
+from quorumseal.statements.notes import RequestNotes
 from tests.harness.agents import branch_of, code_of
 from tests.harness.documents import DAY, signer
 from tests.harness.in_memory_org import InMemoryOrg
@@ -102,6 +104,28 @@ def test_a_thief_can_neither_flood_the_log_nor_use_up_the_veto_of_a_request() ->
 
     org.wait(DAY)
     assert code_of(org.veto) is None
+
+
+def test_a_thief_cannot_flood_the_log_with_vetoes_of_a_request_that_is_already_dead(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_VETOES_PER_DAY", 1)
+    org = InMemoryOrg()
+    org.submit_request()
+    org.veto()
+
+    assert code_of(org.veto) == "request.quota vetoes"
+
+
+def test_a_thief_cannot_flood_the_log_with_vetoes_that_spare_the_open_request(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_VETOES_PER_DAY", 1)
+    org = InMemoryOrg()
+    org.submit_request()
+    org.veto(action=Action.BREAK_GLASS)
+
+    assert code_of(lambda: org.veto(action=Action.BREAK_GLASS)) == "request.quota vetoes"
 
 
 @pytest.mark.parametrize(
@@ -232,6 +256,25 @@ def test_honest_endings_are_kept() -> None:
     assert signed_end(org, regular) is EndReason.CANCELED
     assert signed_end(org, emergency) is EndReason.CANCELED
     assert signed_end(org, ignored) is EndReason.EXPIRED
+
+
+def test_a_request_that_expires_with_some_of_its_approvals_is_shown_as_expired() -> None:
+    org = InMemoryOrg()
+    request = org.approve(org.submit_request(), "alice")
+
+    org.wait(4 * DAY)
+
+    assert signed_end(org, request) is EndReason.EXPIRED
+
+
+def test_an_emergency_stays_open_while_the_coordinator_withholds_its_regular_request() -> None:
+    org = InMemoryOrg()
+    withheld = org.draft()
+    notes = RequestNotes(deadline=org.now + DAY, escalates=withheld.digest).to_json()
+
+    emergency = org.force_request("alice", "break-glass", notes=notes)
+
+    assert signed_end(org, emergency) is None
 
 
 def test_a_recovery_names_a_discarded_veto() -> None:
