@@ -388,6 +388,13 @@ def list_for_gadget(site: PlatformSigningHost, asked: Request) -> None:
     restate("other")(site, asked)
 
 
+def revoke_the_original(site: PlatformSigningHost, _: Request) -> None:
+    """Another version shipped the same file without a platform's signature, and is revoked."""
+    unsigned = (subject("widget.exe", FILES["widget.exe"]),)
+    site.org.release("0.9", artifacts=unsigned)
+    site.org.release("0.9", "revoke", artifacts=unsigned)
+
+
 def revoke_the_copy(site: PlatformSigningHost, _: Request) -> None:
     site.org.release("0.9", artifacts=(subject("widget.exe", b"MZ+signed"),))
     site.org.release("0.9", "revoke", artifacts=(subject("widget.exe", b"MZ+signed"),))
@@ -412,6 +419,7 @@ def revoke_the_copy(site: PlatformSigningHost, _: Request) -> None:
         (leave_a_file_out, "platform_signed.invalid files"),
         (call_a_file_an_image, "platform_signed.invalid files"),
         (lambda site, _: site.org.release(action="revoke", artifacts=()), "release.revoked"),
+        (revoke_the_original, "release.revoked"),
         (revoke_the_copy, "release.revoked"),
     ],
 )
