@@ -14,6 +14,7 @@ import random
 import signal
 import sys
 from collections import Counter
+from collections.abc import Callable
 from enum import IntEnum
 from importlib import import_module
 from importlib.machinery import SourceFileLoader
@@ -79,8 +80,10 @@ def run_tests(module: Path) -> MutantResult:
     return MutantResult.SURVIVED
 
 
-def try_in_child(module: Path, tree: ast.Module, mutant: Mutant | None) -> MutantResult:
-    """Run the tests in a forked process that imports the mutant, or the unchanged module if it is None."""
+def try_in_child(
+    module: Path, tree: ast.Module, mutant: Mutant | None, run: Callable[[Path], MutantResult] = run_tests
+) -> MutantResult:
+    """Call ``run`` in a forked process that imports the mutant, or the unchanged module if it is None."""
     if child := os.fork():
         return MutantResult(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
     signal.setitimer(signal.ITIMER_PROF, MAX_PROCESSOR_SECONDS)
@@ -88,10 +91,10 @@ def try_in_child(module: Path, tree: ast.Module, mutant: Mutant | None) -> Mutan
     usual = SourceFileLoader.get_code
 
     def get_code(loader: SourceFileLoader, name: str) -> CodeType | None:
-        return code if name == f"quorumseal.kernel.{module.stem}" else usual(loader, name)
+        return code if Path(loader.path) == module else usual(loader, name)
 
     with patch.object(SourceFileLoader, "get_code", get_code):
-        os._exit(run_tests(module))
+        os._exit(run(module))
 
 
 def import_all_but_the_kernel() -> None:
