@@ -1,5 +1,5 @@
 # Runs the conformance cases against both verifiers on macOS and Windows, and runs a release scenario on macOS.
-# The agent and the coordinator need a Unix-like system, so they are not tested on Windows.
+# The agent can also request and approve on Windows, but that is tested only under Wine, by scripts/wine.
 # This workflow has never run at GitHub; it only passes actionlint. After its first green run, delete this line.
 name: systems
 on:
