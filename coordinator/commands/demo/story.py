@@ -34,10 +34,10 @@ alice = ["engineering"]
 bob = ["engineering"]
 carol = ["engineering"]
 dan = ["security"]
-erin = ["release"]
+frank = ["release"]
 
 [root]
-members = ["alice", "dan", "erin"]
+members = ["alice", "dan", "frank"]
 threshold = 2
 
 [settings]
@@ -70,7 +70,7 @@ products = {products}
 quorum = {{ engineering = 1, security = 1 }}
 requester_counts = true
 """
-_HOLDERS: Final = "alice", "dan", "erin"
+_HOLDERS: Final = "alice", "dan", "frank"
 _OPERATOR: Final = "operator"
 _USER: Final = "user"
 _DEADLINES_SECONDS: Final = 8, 30, 120
@@ -120,8 +120,8 @@ class Story:
         self._ratify(hotfix)
 
         self._begin_part("The audit verifies the whole log, and lists the emergency as an exception")
-        self._show_result("erin", "audit", "check", exit_code=ExitCode.REFUSED, paragraphs=2)
-        self._write_page(self.audit_report, "erin", "audit", "check")
+        self._show_result("frank", "audit", "check", exit_code=ExitCode.REFUSED, paragraphs=2)
+        self._write_page(self.audit_report, "frank", "audit", "check")
         self._pause()  # On a small terminal, the closing lines would push the audit's result out of view.
 
     def find_dashboard(self) -> str:
@@ -135,7 +135,9 @@ class Story:
     def _create_organization(self, products: Sequence[str]) -> None:
         computers = self._computers
         self._begin_part("Five signers join a coordinator, each with a signer agent and a key")
-        self._say("A release needs 2 of 3 engineers (alice, bob, carol), security (dan), and release (erin).")
+        self._say(
+            "A release needs 2 of 3 engineers (alice, bob, carol), security (dan), and release (frank)."
+        )
         self._say("An emergency needs one engineer and security, and can be vetoed for 5 seconds.")
 
         policy = _POLICY.format(products=json.dumps(products))
@@ -164,7 +166,7 @@ class Story:
     def _create_threshold_key(self) -> None:
         computers = self._computers
         product = ("--product", self._product)
-        self._say("alice, dan, and erin each create one share of the threshold release key.")
+        self._say("alice, dan, and frank each create one share of the threshold release key.")
 
         (computers.directory / "passphrase").write_text("only for this demo\n")
         share = "release-key", "share", *product, "--passphrase-file", "passphrase", "--json", "--backup"
@@ -185,10 +187,10 @@ class Story:
         file = self._file
 
         self._begin_part("A release waits for its quorum")
-        self._say("alice requests the release, and she, dan, and erin approve it.")
+        self._say("alice requests the release, and she, dan, and frank approve it.")
         self._show_command("request", release, file.name)
         computers.run("alice", "request", release, str(file), "--yes")
-        computers.run_together(dict.fromkeys(("dan", "erin"), ("approve", release, "--yes")))
+        computers.run_together(dict.fromkeys(("dan", "frank"), ("approve", release, "--yes")))
         self._show_result("alice", "wait", release, "--timeout", "0", exit_code=ExitCode.WAITING)
 
         self._decide("bob", "gives the second approval from engineering", "approve", release)
@@ -217,7 +219,7 @@ class Story:
     def _release_baseline(self, release: str) -> None:
         self._say(f"The team also approves the sample {release}, whose later versions the next steps use.")
         self._computers.run("alice", "request", release, self._write_sample(release), "--yes")
-        self._computers.run_together(dict.fromkeys(("bob", "dan", "erin"), ("approve", release, "--yes")))
+        self._computers.run_together(dict.fromkeys(("bob", "dan", "frank"), ("approve", release, "--yes")))
 
     def _start_timers(self, late: str, hotfix: str) -> None:
         computers = self._computers
@@ -311,7 +313,7 @@ class Story:
 
         self._say("alice submits the incident report, and the full quorum ratifies the release.")
         self._computers.run("alice", "report", hotfix, "--reason", "A certificate had expired.", "--yes")
-        ratifiers = "bob", "carol", "dan", "erin"
+        ratifiers = "bob", "carol", "dan", "frank"
         self._computers.run_together(dict.fromkeys(ratifiers, ("approve", hotfix, "--yes")))
         self._show_result("alice", "wait", hotfix)
 

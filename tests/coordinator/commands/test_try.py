@@ -79,7 +79,7 @@ def test_without_a_terminal_or_other_programs_the_demo_releases_a_file_and_can_b
     story = " ".join(story.split())
     for result in (
         "has published the bundle my-tool@2.1.quorumseal.json",
-        "the approvals of alice (engineering), bob (engineering), dan (security), and erin (release).",
+        "the approvals of alice (engineering), bob (engineering), dan (security), and frank (release).",
         "is my-tool 2.1",
         "does not match the file that acme approved",
         "widget 1.2.0 was rejected by dan",
