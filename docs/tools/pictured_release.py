@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Take screenshots of example releases in a terminal, in a browser, and on a phone.
 
-The releases include an emergency, and a release with a failed test and a new install script.
+The team and its policy are those of the README. The clock skips through two weeks, so that the dashboard has
+a history. The releases include an emergency, and a release with a failed test and a new install script.
 ``docs/tools/take-pictures`` runs this module.
 """
 
@@ -12,7 +13,7 @@ import shutil
 import subprocess
 import sys
 from contextlib import closing, suppress
-from datetime import timedelta
+from datetime import UTC, datetime
 from html import escape
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -20,19 +21,18 @@ from typing import Final
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from quorumseal.statements.policy_settings import PolicySettings
 from tests.coordinator.dashboard.phone.harness import PhoneBrowser, emailed_link
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.harness.authenticators import PAGE
 from tests.harness.cluster import is_listening
-from tests.harness.policy_files import suggest_policy_file
+from tests.harness.fake_clock import read_clock, set_clock, skip_time
 from tests.harness.ports import free_address
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
+from tests.harness.team_of_seven import README_POLICY
 from tests.harness.waiting import eventually
 from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.inspection.releases import junit
 
-ROLES: Final = {"alice": "engineering", "rita": "engineering", "bob": "security", "dan": "release"}
 _ACCEPT_WARNINGS: Final = (
     "--accept-warnings install-script,tests-failed,controlling-file,new-address --yes --reason"
 )
@@ -51,7 +51,7 @@ kind = "mail"
 server = "127.0.0.1:{port}"
 security = "plain"
 sender = "quorumseal@acme.example"
-to.carol = "carol@acme.example"
+to.grace = "grace@acme.example"
 """
 _MARK_OMISSION: Final = """section => {
     section.style.borderTop = "2px dashed #c4c7d0";
@@ -81,14 +81,30 @@ def save_excerpt(page: Page, path: Path, *, without: str) -> None:
     page.locator("body").screenshot(path=path, animations="disabled")
 
 
+def in_december(day: int, time: str) -> datetime:
+    """Return a moment of the story, which stays within the one month that the dashboard shows."""
+    return datetime.fromisoformat(f"2026-12-{day:02} {time}").replace(tzinfo=UTC)
+
+
+def skip_to(team: ProcessOrg, day: int, time: str) -> None:
+    """Advance the clocks of the team's computers to a moment of the story."""
+    skip_time(team, in_december(day, time) - read_clock(team))
+
+
+def open_on_phone(team: ProcessOrg, phone: PhoneBrowser, link: str) -> None:
+    """Open a link on the phone, whose clock has to agree with the team's."""
+    phone.context.clock.set_system_time(read_clock(team))
+    phone.open(link)
+
+
 def create_organization(
     team: ProcessOrg, dashboard: str, phone: PhoneBrowser, mail: MailReceiver, directory: Path
 ) -> None:
-    """Create the organization acme, and add carol as a signer who has only a phone."""
-    # The emergency has to wait for its veto window, so the window is shorter than the default.
-    policy_settings = PolicySettings(veto_window=timedelta(seconds=5))
-    roles_of = {name: {role} for name, role in ROLES.items()}
-    team.create_organization(policy=suggest_policy_file("acme", ["widget"], roles_of, policy_settings))
+    """Create the organization acme, and add grace as a signer who has only a phone."""
+    set_clock(team, in_december(1, "08:30") - datetime.now(UTC))
+    # Otherwise, libfaketime and the harness both backdate a new download, and the agent deletes it as unused.
+    team.environment["NO_FAKE_STAT"] = "1"
+    team.create_organization(policy=README_POLICY.replace('grace = ["release"]\n', ""))
     team.stop()
 
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
@@ -96,13 +112,13 @@ def create_organization(
     team.serve()
     eventually(lambda: is_listening(int(dashboard.rpartition(":")[2])))
 
-    phone.open(team.invite(f"add carol release --phone {PAGE}"))
+    open_on_phone(team, phone, team.invite(f"add grace release --phone {PAGE}"))
     save(phone.page, directory / "phone-join.png")
     phone.tap("Create my passkey", "Now call")
     save(phone.page, directory / "phone-code.png")
     key = phone.page.locator(".code").inner_text()
-    team.run("alice", f"team add carol release --key carol/{key} --yes")
-    for name in ("bob", "dan"):
+    team.run("alice", f"team add grace release --key grace/{key} --yes")
+    for name in ("bob", "dan", "frank"):
         team.sign_proposal(name)
 
 
@@ -119,10 +135,16 @@ def build_package(version: str, install_script: str) -> bytes:
 
 
 def request_release(
-    team: ProcessOrg, version: str, reason: str, ticket: str, *failed_tests: str, install_script: str = ""
+    team: ProcessOrg,
+    requester: str,
+    version: str,
+    reason: str,
+    ticket: str,
+    *failed_tests: str,
+    install_script: str = "",
 ) -> None:
-    """Build and test a release, and request it as rita."""
-    computer = team.computer("rita")
+    """Build and test a release, and request it."""
+    computer = team.computer(requester)
     (computer / f"widget-{version}.tgz").write_bytes(build_package(version, install_script))
 
     # A report that is identical to the previous release's report would cause a warning.
@@ -130,13 +152,13 @@ def request_release(
     (computer / "tests.xml").write_bytes(report)
 
     line = f"request widget@{version} widget-{version}.tgz --evidence tests.xml --reason '{reason}'"
-    team.run("rita", f"{line} --ticket {ticket} --yes --no-approve")
+    team.run(requester, f"{line} --ticket {ticket} --yes --no-approve")
 
 
 def read_screen(team: ProcessOrg, who: str, line: str) -> str:
     """Return what a command writes to a terminal of 80 columns, as HTML."""
     ours, theirs = os.openpty()
-    team.environment = {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
+    team.environment |= {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
     process = team.spawn(who, line, stdout=theirs)
     written = b""
     os.close(theirs)
@@ -156,22 +178,51 @@ def open_html(team: ProcessOrg, page: Page, who: str, line: str, *, exit_code: i
     page.goto(file.as_uri())
 
 
+def approve(team: ProcessOrg, version: str, day: int, **times: str) -> None:
+    """Have each named signer approve a release at their time of the day."""
+    for name, time in times.items():
+        skip_to(team, day, time)
+        team.run(name, f"approve widget@{version} --yes")
+
+
+def play_routine_releases(team: ProcessOrg) -> None:
+    """Release three versions that have no warnings."""
+    skip_to(team, 1, "10:05")
+    request_release(team, "carol", "2.2.0", "Adds resumable uploads.", "CHG-1004")
+    approve(team, "2.2.0", 1, alice="10:31", bob="11:12", frank="11:40", dan="14:22")
+
+    skip_to(team, 3, "13:20")
+    request_release(team, "alice", "2.3.0", "Adds single sign-on.", "CHG-1011")
+    approve(team, "2.3.0", 3, carol="13:58", bob="15:07", frank="15:45")
+    approve(team, "2.3.0", 4, erin="09:26")
+
+    skip_to(team, 8, "09:14")
+    request_release(team, "bob", "2.3.1", "Corrects the German messages.", "CHG-1017")
+    approve(team, "2.3.1", 8, alice="09:33", carol="10:02", dan="11:19", frank="11:52")
+
+
 def play_emergency(team: ProcessOrg, phone: PhoneBrowser, mail: MailReceiver, directory: Path) -> None:
-    """Release a hotfix as an emergency, and then report and ratify it."""
-    request_release(team, "2.3.2", "Renews the login certificate.", "INC-207")
+    """Release a hotfix as an emergency in the evening, and report and ratify it on the next morning."""
+    skip_to(team, 10, "21:42")
+    request_release(team, "carol", "2.3.2", "Renews the login certificate.", "INC-207")
     reason = "Logins fail for all EU customers. This restores the certificate."
-    team.confirm("alice", f"break-glass widget@2.3.2 --reason '{reason}' --ticket INC-207")
-    phone.open(emailed_link(mail, "carol", "Break-glass: "))
+    team.confirm("carol", f"break-glass widget@2.3.2 --reason '{reason}' --ticket INC-207")
+    open_on_phone(team, phone, emailed_link(mail, "grace", "Break-glass: "))
     save(phone.page, directory / "phone-break-glass.png")
 
-    team.confirm("bob", "approve widget@2.3.2")
-    team.run("alice", "wait widget@2.3.2", exit_code=6)
-    team.run("alice", "report widget@2.3.2 --reason 'The certificate had expired. We now monitor it.' --yes")
-    team.confirm("dan", "approve widget@2.3.2")
+    for name in ("alice", "dan"):
+        team.confirm(name, "approve widget@2.3.2")
+    skip_to(team, 10, "21:58")  # The veto window has ended.
+    team.run("carol", "wait widget@2.3.2", exit_code=6)
+
+    skip_to(team, 11, "09:10")
+    team.run("carol", "report widget@2.3.2 --reason 'The certificate had expired. We now monitor it.' --yes")
+    for name in ("bob", "frank"):
+        team.confirm(name, "approve widget@2.3.2")
 
 
 def take_pictures(team: ProcessOrg, browser: Browser, mail: MailReceiver, directory: Path) -> None:
-    """Play four releases, and save a screenshot of each screen that the documentation shows."""
+    """Play six releases, and save a screenshot of each screen that the documentation shows."""
     dashboard = free_address()
     phone = PhoneBrowser(browser, f"http://{dashboard}")
     page = browser.new_page(viewport={"width": 1000, "height": 600})
@@ -179,19 +230,17 @@ def take_pictures(team: ProcessOrg, browser: Browser, mail: MailReceiver, direct
     phone.context.set_default_timeout(90_000)
     create_organization(team, dashboard, phone, mail, directory)
 
-    request_release(team, "2.3.1", "The first release.", "CHG-1017")
-    for name in ("alice", "bob", "dan"):
-        team.run(name, "approve widget@2.3.1 --yes")
-
+    play_routine_releases(team)
     play_emergency(team, phone, mail, directory)
-    open_html(team, page, "dan", "audit check", exit_code=3)
+    open_html(team, page, "erin", "audit check", exit_code=3)
     page.locator("#exceptions").evaluate(_MARK_OMISSION)
     omitted = ".top, nav, .scope, #overview, #exceptions > .card ~ *, #exceptions ~ *"
     save_excerpt(page, directory / "audit-report.png", without=omitted)
 
+    skip_to(team, 14, "16:48")
     reason = "Faster start-up. All green, please be quick."
     failed_test = "tls: rejects an expired certificate"
-    request_release(team, "2.4.0", reason, "CHG-1042", failed_test, install_script=_INSTALL_SCRIPT)
+    request_release(team, "frank", "2.4.0", reason, "CHG-1042", failed_test, install_script=_INSTALL_SCRIPT)
     open_html(team, page, "alice", "review widget@2.4.0", exit_code=None)
     page.locator("#files").evaluate(_MARK_OMISSION)
     save_excerpt(
@@ -204,13 +253,15 @@ def take_pictures(team: ProcessOrg, browser: Browser, mail: MailReceiver, direct
     page.locator("pre").screenshot(path=directory / "terminal.png", omit_background=True)
 
     team.run("alice", f"approve widget@2.4.0 {_ACCEPT_WARNINGS} 'It fetches our native helper.'")
-    team.run("bob", f"approve widget@2.4.0 {_ACCEPT_WARNINGS} 'The TLS test is flaky.'")
-    phone.open(emailed_link(mail, "carol", "widget 2.4.0"))
+    team.run("bob", f"approve widget@2.4.0 {_ACCEPT_WARNINGS} 'We need the helper.'")
+    team.run("dan", f"approve widget@2.4.0 {_ACCEPT_WARNINGS} 'The TLS test is flaky.'")
+    open_on_phone(team, phone, emailed_link(mail, "grace", "widget 2.4.0"))
     save(phone.page, directory / "phone.png")
 
-    request_release(team, "2.3.3", "Fixes the timeout that interrupts large uploads.", "CHG-1045")
-    for name in ("alice", "bob"):
-        team.run(name, "approve widget@2.3.3 --yes")
+    skip_to(team, 15, "09:05")
+    request_release(team, "frank", "2.3.3", "Fixes the timeout that interrupts large uploads.", "CHG-1045")
+    approve(team, "2.3.3", 15, alice="09:41", dan="10:27")
+    eventually(lambda: is_listening(int(dashboard.rpartition(":")[2])))
 
     page.set_viewport_size({"width": 1100, "height": 600})
     page.goto(f"http://{dashboard}/releases/widget/2.3.3")
