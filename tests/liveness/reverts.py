@@ -60,7 +60,7 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "work outlasts an objection": Revert(
-        PlantedBug(work._is_still_wanted, "(EndReason.REJECTED, EndReason.CANCELED)", "()"),
+        PlantedBug(work._is_still_wanted, "find_signed_end(attempt, history, state.distrusted)", "False"),
         seed=0,
         failure="Unwanted work",
     ),

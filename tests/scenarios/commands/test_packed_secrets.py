@@ -43,8 +43,9 @@ def with_base64_decoded(data: bytes, depth: int = 3) -> Iterator[bytes]:
     yield data
     if depth:
         for encoded in re.findall(rb"[A-Za-z0-9+/_-]{16,}", data):
+            standard = encoded.replace(b"-", b"+").replace(b"_", b"/")
             with suppress(ValueError):
-                yield from with_base64_decoded(base64.urlsafe_b64decode(encoded + b"=="), depth - 1)
+                yield from with_base64_decoded(base64.b64decode(standard + b"=="), depth - 1)
 
 
 def decode(file: Path, data: bytes) -> bytes:

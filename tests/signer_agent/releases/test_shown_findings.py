@@ -16,7 +16,7 @@ from quorumseal.record.finding_types import Finding, fact
 from signer_agent.review import review
 from tests.harness.cli_org import CliOrg, check_findings_shown
 from tests.harness.documents import ARTIFACT, subject
-from tests.signer_agent.inspection.archives import npm, source_distribution, wheel
+from tests.signer_agent.inspection.archives import npm, source_distribution, wheel, widget_archive
 
 pytestmark = [pytest.mark.slow, pytest.mark.inspected]
 
@@ -107,6 +107,7 @@ def replace_findings(monkeypatch: pytest.MonkeyPatch, describe: Callable[[Reques
 def test_a_regular_approval_is_left_out_if_its_findings_do_not_fit_on_the_screen_of_the_emergency(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    people.build(widget_archive("widget"))
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     replace_findings(
         monkeypatch, lambda request: [fact("note", f"{request.action} {number}") for number in range(30)]
