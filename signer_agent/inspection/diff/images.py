@@ -1,12 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """Adds container images to a diff, with summaries of their settings and of their system packages.
 
+The changed files of an image appear in the diff like those of any other artifact. What is not a file, or is
+too long to read, appears as a summary. The finished diff has this order, and leaves out an empty summary::
+
+    settings       How a container starts, such as its user and its entry point.
+    /app/main.py   The first changed files, as long as they are short.
+    packages       The system packages whose versions changed, such as "+openssl 3.0.15".
+    /etc/passwd    The other changed files.
+    directories    For a platform that has no previous version, the number of files in each directory.
+    labels         Labels and annotations.
+
 A summary looks like a changed file, but its name does not start with a slash, as every path in an image does.
+A name can be preceded by a *place*, which says to which image and platforms it applies.
+
+There are two steps, because ``DiffBuilder.finish`` sorts the files, and the summaries have fixed positions.
+``add_images`` comes before it, and ``insert_summaries`` comes after it.
 """
 
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
 from quorumseal.frozen import replace
@@ -29,87 +44,114 @@ _MAX_DATABASE_BYTES: Final = 8 << 20
 _MAX_LINES_BEFORE_PACKAGES: Final = 25
 _MAX_SUMMARIZED_DIRECTORIES: Final = 50
 
+type _Line = tuple[str, str]
+"""The sign and the text of a line in a summary."""
 
-class ImageDiffs:
-    """Adds the files of a release's images to ``builder``. Pass its result to ``complete`` afterward."""
 
-    def __init__(
-        self, builder: DiffBuilder, inputs: InspectionInput, comparer: ReleaseComparer, cache: InventoryCache
-    ) -> None:
-        self._builder = builder
-        self._until = comparer.until
-        self._packages = list[ChangedFile]()
-        self._overviews = list[ChangedFile]()
-        self._summarized = list[ChangedFile]()
-        self._is_counted = True
+@dataclass
+class ImageSummaries:
+    """What ``add_images`` collects for ``insert_summaries``."""
 
-        # The values follow these findings at once, so the findings need not repeat the names.
-        self._settings = compare_settings(inputs.images)
-        findings = report_settings(self._settings, is_first=inputs.is_first)
-        self._setting_warnings = tuple(replace(found, details=()) for found in findings if found.is_warning)
-        builder.findings += self._setting_warnings
+    settings: list[ChangedFile]
+    labels: list[ChangedFile]
+    packages: list[ChangedFile] = field(default_factory=list)
+    directories: list[ChangedFile] = field(default_factory=list)
+    files_in_directories: list[ChangedFile] = field(default_factory=list)
+    """The files that ``directories`` only counts. The JSON output lists each of them."""
+    is_every_image_compared: bool = True
+    """If this is false, the diff gives no total of its changes, because the total would be misleading."""
 
-        for image in inputs.images:
-            comparison = compare_image(image, inputs, comparer, cache)
-            builder.findings += image.problems
-            if not image.platforms:
-                message = "Not included in the diff: the image is unavailable or does not match the request"
-                builder.findings.append(warning("not-shown", message, [image.name]))
-            builder.findings += map(_without_listed_files, comparison.findings)
-            if comparison.counts:
-                self._is_counted &= comparison.counts.is_compared
-            self._add_image(image, comparison.groups)
 
-    def _add_image(self, image: LocalImage, groups: Sequence[ChangeGroup]) -> None:
-        package_lines = defaultdict[tuple[str, str], dict[str, None]](dict)
-        for group in groups:
-            platform = group.platform
-            if platform.old is None:
-                self._summarize(group)
-                continue
+def add_images(
+    builder: DiffBuilder, inputs: InspectionInput, comparer: ReleaseComparer, cache: InventoryCache
+) -> ImageSummaries:
+    """Add the changed files and the findings of all images to ``builder``, and return their summaries."""
+    changes = compare_settings(inputs.images)
+    findings = report_settings(changes, is_first=inputs.is_first)
+    # The values follow these findings at once, so the findings need not repeat the names.
+    warnings = tuple(replace(found, details=()) for found in findings if found.is_warning)
+    builder.findings += warnings
 
-            old = _as_package(platform.old)
-            new = _as_package(platform.new)
-            self._builder.add_changes(old, new, group.changes, platform.observations, place=group.place)
-            for line in _compare_packages(group.changes, old, new, self._until):
-                package_lines[line].update(dict.fromkeys(group.platform_names))
+    runtime = [change for change in changes if not change.is_label]
+    labels = [change for change in changes if change.is_label]
+    summaries = ImageSummaries(
+        settings=_summarize_settings("settings", "How a container starts", runtime, warnings),
+        labels=_summarize_settings("labels", "Labels and annotations, which describe the image", labels, ()),
+    )
 
-        by_place = defaultdict[str, list[tuple[str, str]]](list)
-        for line, platforms in package_lines.items():
-            by_place[image.name_place(platforms)].append(line)
-        for place, lines in by_place.items():
-            about = "The versions of the system packages, according to the image's own database"
-            self._packages.append(_make_summary("packages", place, about, lines))
+    for image in inputs.images:
+        comparison = compare_image(image, inputs, comparer, cache)
+        builder.findings += image.problems
+        if not image.platforms:
+            message = "Not included in the diff: the image is unavailable or does not match the request"
+            builder.findings.append(warning("not-shown", message, [image.name]))
+        builder.findings += map(_without_listed_files, comparison.findings)
+        if comparison.counts and not comparison.counts.is_compared:
+            summaries.is_every_image_compared = False
+        _add_changes(builder, summaries, image, comparison.groups, comparer.until)
+    return summaries
 
-    def _summarize(self, group: ChangeGroup) -> None:
-        label = f"{group.place}: " if group.place else ""
-        for change in group.changes:
-            file = describe_change(change, label + change.name, ())
-            self._summarized.append(replace(file, is_labeled=bool(label), is_in_image=True))
 
-        lines = [("+", line) for line in _describe_directories(group.changes)]
-        about = "There is no previous version of these files, so they are only counted. --json lists them all"
-        self._overviews.append(_make_summary("directories", group.place, about, lines))
+def insert_summaries(diff: ReleaseDiff, summaries: ImageSummaries) -> ReleaseDiff:
+    """Return the diff with each summary in its position."""
+    position = _find_position_for_packages(diff.files)
+    files = (
+        *summaries.settings,
+        *diff.files[:position],
+        *summaries.packages,
+        *diff.files[position:],
+        *summaries.directories,
+        *summaries.labels,
+    )
+    summarized = tuple(summaries.files_in_directories)
+    return replace(
+        diff, files=files, summarized_files=summarized, is_counted=summaries.is_every_image_compared
+    )
 
-    def complete(self, diff: ReleaseDiff) -> ReleaseDiff:
-        """Return the diff with the settings first, the packages near the top, and the labels last."""
-        runtime = [change for change in self._settings if not change.is_label]
-        labels = [change for change in self._settings if change.is_label]
-        first = _summarize_settings("settings", "How a container starts", runtime, self._setting_warnings)
-        last = _summarize_settings("labels", "Labels and annotations, which describe the image", labels, ())
 
-        position = _find_place_for_packages(diff.files)
-        files = (
-            *first,
-            *diff.files[:position],
-            *self._packages,
-            *diff.files[position:],
-            *self._overviews,
-            *last,
-        )
-        return replace(
-            diff, files=files, summarized_files=tuple(self._summarized), is_counted=self._is_counted
-        )
+def _add_changes(
+    builder: DiffBuilder,
+    summaries: ImageSummaries,
+    image: LocalImage,
+    groups: Sequence[ChangeGroup],
+    until: float,
+) -> None:
+    """Add one image's changed files to ``builder``, and its packages and directories to ``summaries``."""
+    platforms_by_line = defaultdict[_Line, list[str]](list)
+    for group in groups:
+        platform = group.platform
+        if platform.old is None:
+            summaries.directories.append(_summarize_directories(group))
+            summaries.files_in_directories += _list_files(group)
+            continue
+
+        old = _as_package(platform.old)
+        new = _as_package(platform.new)
+        builder.add_changes(old, new, group.changes, platform.observations, place=group.place)
+        for line in _compare_packages(group.changes, old, new, until):
+            platforms_by_line[line] += group.platform_names
+
+    # Platforms whose databases differ can still have the same update, which is shown only once.
+    lines_by_place = defaultdict[str, list[_Line]](list)
+    for line, platforms in platforms_by_line.items():
+        lines_by_place[image.name_place(dict.fromkeys(platforms))].append(line)
+    for place, lines in lines_by_place.items():
+        about = "The versions of the system packages, according to the image's own database"
+        summaries.packages.append(_make_summary("packages", place, about, lines))
+
+
+def _summarize_directories(group: ChangeGroup) -> ChangedFile:
+    lines = [("+", line) for line in _describe_directories(group.changes)]
+    about = "There is no previous version of these files, so they are only counted. --json lists them all"
+    return _make_summary("directories", group.place, about, lines)
+
+
+def _list_files(group: ChangeGroup) -> Iterator[ChangedFile]:
+    """Yield a group's files without their lines."""
+    prefix = f"{group.place}: " if group.place else ""
+    for change in group.changes:
+        file = describe_change(change, prefix + change.name, ())
+        yield replace(file, is_labeled=bool(prefix), is_in_image=True)
 
 
 def _without_listed_files(finding: Finding) -> Finding:
@@ -118,11 +160,12 @@ def _without_listed_files(finding: Finding) -> Finding:
 
 
 def _as_package(platform: ImagePlatform) -> Package:
+    """Return a ``Package`` that reads a platform's files. That class is an artifact, not a system package."""
     paths = tuple(str(layer.path) for layer in platform.layers or ())
     return Package(platform.name, Inventory(format=ArchiveFormat.IMAGE), None, layer_paths=paths)
 
 
-def _make_summary(name: str, place: str, about: str, lines: Iterable[tuple[str, str]]) -> ChangedFile:
+def _make_summary(name: str, place: str, about: str, lines: Iterable[_Line]) -> ChangedFile:
     hunk = tuple(DiffLine(sign, number, f"{text}\n") for number, (sign, text) in enumerate(lines, 1))
     return ChangedFile(
         name=f"{place}: {name}" if place else name,
@@ -143,19 +186,17 @@ def _summarize_settings(
     return [replace(_make_summary(name, "", about, lines), warnings=warnings)]
 
 
-def _find_place_for_packages(files: Sequence[ChangedFile]) -> int:
+def _find_position_for_packages(files: Sequence[ChangedFile]) -> int:
     """Let a short change to the application precede the packages, which stay near the top."""
     lines = 0
     for position, file in enumerate(files):
-        lines += 2 + sum(map(len, file.hunks))
+        lines += 2 + sum(map(len, file.hunks))  # A file's heading needs room too.
         if lines > _MAX_LINES_BEFORE_PACKAGES or not file.hunks or _PACKAGE_DATABASE.fullmatch(file.path):
             return position
     return len(files)
 
 
-def _compare_packages(
-    changes: Sequence[FileChange], old: Package, new: Package, until: float
-) -> list[tuple[str, str]]:
+def _compare_packages(changes: Sequence[FileChange], old: Package, new: Package, until: float) -> list[_Line]:
     """Return a line for each Debian or Alpine package version that only one of the two images lists."""
     databases = [change for change in changes if _PACKAGE_DATABASE.fullmatch(change.name)]
     before = _read_packages(old, [change.old for change in databases], until)
@@ -163,6 +204,7 @@ def _compare_packages(
     if before is None or after is None:
         return []
 
+    # Sort by name, and put the old version of a package before its new version.
     differing = sorted(before ^ after, key=lambda package: (package[0], package in after, package))
     return [("+" if package in after else "-", " ".join(package)) for package in differing]
 
@@ -182,9 +224,10 @@ def _read_packages(
 
 
 def _list_packages(database: bytes) -> Iterator[tuple[str, str]]:
+    """Yield each name and version. Both Debian and Alpine write a package's name before its version."""
     name = ""
-    for field, value in _PACKAGE_FIELD.findall(database):
-        if field.startswith(b"P"):
+    for key, value in _PACKAGE_FIELD.findall(database):
+        if key.startswith(b"P"):
             name = value.decode(errors="replace")
         else:
             yield name, value.decode(errors="replace")

@@ -19,7 +19,7 @@ from signer_agent.inspection.contents.release_comparison import make_comparer, r
 from signer_agent.inspection.contents.release_files import list_files, match_artifacts
 from signer_agent.inspection.diff.components import add_components
 from signer_agent.inspection.diff.encoding import encode_diff
-from signer_agent.inspection.diff.images import ImageDiffs
+from signer_agent.inspection.diff.images import add_images, insert_summaries
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder
 from signer_agent.inspection.diff.reading import Package
@@ -62,7 +62,7 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
         adjust = partial(reassess, inputs=inputs, artifact=artifact, is_compared=old is not None)
         builder.add(old, new, place=place, reassess=adjust)
 
-    images = ImageDiffs(builder, inputs, comparer, cache)
+    summaries = add_images(builder, inputs, comparer, cache)
 
     has_earlier_image = any(image.earlier_platforms for image in inputs.images)
     is_compared = has_earlier_image or any(file.path for file in pairs.values())
@@ -70,7 +70,8 @@ def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
         title = f"{inputs.product} {inputs.baseline.version} to {inputs.version}"
     else:
         title = f"{inputs.product} {inputs.version}"
-    return images.complete(add_components(builder.finish(title), inputs, until=until))
+    diff = add_components(builder.finish(title), inputs, until=until)
+    return insert_summaries(diff, summaries)
 
 
 def main() -> None:
