@@ -17,7 +17,7 @@ from coordinator.commands.invitations import address_for_jobs
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.addresses import read_addresses
 from coordinator.membership.operator_changes import read_pending
-from coordinator.notifications.dispatcher import ADDRESS_COMMAND
+from coordinator.notifications.sending import ADDRESS_COMMAND
 from coordinator.process.server_certificate import ServerTls, read_tls
 from coordinator.publishing.bundle_writer import PublishDirectory, read_bookmark
 from coordinator.server.database_checks import check_database

@@ -7,7 +7,8 @@ derive the notifications that currently apply from the log. ``duty_events`` repe
 Each channel (see ``quorumseal.channels``) has its own ``dispatcher``, which sends the notifications that it
 has not yet sent, and retries for up to a week. After an outage, people therefore receive the notifications
 that still apply, and none that are out of date. ``dispatcher.serve`` starts the dispatchers.
-``combining`` turns everything that is due to one person into one email.
+A dispatcher asks ``topics`` which messages are due, and passes them to ``sending``, which remembers what it
+has sent. ``combining`` turns everything that is due to one person into one email.
 
 A message has no button that approves, because a decision needs a key and a review.
 """

@@ -9,6 +9,7 @@ import pytest
 
 from coordinator.notifications import dispatcher
 from coordinator.notifications.dispatcher import ChannelCursor
+from coordinator.notifications.topics import RECHECK_INTERVAL
 from coordinator.publishing import release_scans
 from coordinator.publishing.export_progress import CURSOR_KEY, ExportCursor
 from coordinator.publishing.release_scans import read_page, scans_since
@@ -172,7 +173,7 @@ def test_a_channel_that_is_down_queues_few_releases_and_reports_all_of_them_late
     notifier = Notifier(org)
     for version in "12345678":
         org.release(version, by="alice dan")
-        notifier.dispatch(dispatcher.RECHECK_INTERVAL)
+        notifier.dispatch(RECHECK_INTERVAL)
     notifier.inbox.is_down = True
     revoke_dans_key(org, FIRST_HEAD)
     for _ in range(10):
