@@ -97,7 +97,11 @@ class ChannelDispatcher:
         self._reader = TopicReader(context, self.sender, include_reasons=settings.include_reasons)
 
         self._next_check: dict[str, datetime] = {}
-        """When each topic is due. A topic that is missing here is due now."""
+        """When each topic is due. A topic that is missing here is due now, so removing it makes it due.
+
+        A finished release is missing too, but it has also left ``ChannelCursor.watched``, so no pass asks
+        about it. ``POLICY`` and ``DUTIES`` never finish.
+        """
         self._retry_delays: dict[str, timedelta] = {}
         """The latest delay of each topic whose last attempt failed."""
 
@@ -115,7 +119,13 @@ class ChannelDispatcher:
                 self._report(self._name, None)
 
     def work(self, *, wait_seconds: float = 0) -> bool:
-        """Read new log entries and send the notifications that are due. Return whether any work remains."""
+        """Read new log entries and send the notifications that are due.
+
+        Returns:
+            Whether topics were left for the next call, which then should not wait for new entries. Scans do
+            not count. They continue after the usual wait, and counting them would cause a busy loop while
+            too many releases are watched to read another page.
+        """
         stored_value = self._context.get_value(SERVICE, self._cursor_key)
         cursor = None if stored_value is None else read_file(stored_value, ChannelCursor)
         entries = self._read_entries(cursor.position if cursor else 0, wait_seconds)
@@ -127,7 +137,9 @@ class ChannelDispatcher:
         elif entries or (cursor.scans and self._context.is_serving):
             cursor = self._advance_cursor(cursor, entries)
         if not self._context.is_serving:
-            return False  # A standby sends nothing.
+            # A standby sends nothing. It gets no entries either, so it has advanced the cursor only if it was
+            # active a moment ago. It does not save that, so the active coordinator reads those entries again.
+            return False
 
         finished, postponed = self._make_pass(cursor)
         still_watched = tuple(release for release in cursor.watched if release not in finished)
@@ -169,6 +181,8 @@ class ChannelDispatcher:
         is_busy = self._is_busy(cursor)
 
         with self._context.log() as (state, history):
+            # An invalid note stays in the log, and can name a request that does not exist. Loading that
+            # request would fail on every attempt, and the cursor would never get past the note.
             logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
             ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
             ceremonies += _find_vetoed(history, cursor.position, new_position)
@@ -179,7 +193,7 @@ class ChannelDispatcher:
             self._next_check.pop(POLICY, None)
         if any(stored.entry.type is EntryType.POLICY for stored in entries):
             # The duties that were collected under the old policy may no longer be possible, and any
-            # release may have a new status.
+            # release may have a new status. Without unread releases, the reader collects all duties again.
             self._reader.unread_releases.clear()
             self._next_check.clear()
 
@@ -222,14 +236,19 @@ class ChannelDispatcher:
         return topic not in self._next_check or self._next_check[topic] <= self._context.now()
 
     def _make_pass(self, cursor: ChannelCursor) -> tuple[set[str], list[str]]:
-        """Send the due topics' messages. Return the finished topics, and those left for the next pass."""
-        # Each pass has a time limit, so that a backlog cannot delay a new urgent notification.
+        """Send the due topics' messages. Return the finished topics, and those left for the next pass.
+
+        A channel that combines messages, which is email, reads in step 2 and sends in step 3. Any other
+        channel sends each topic's messages in step 2, and skips step 3.
+        """
         ends_at = time.monotonic() + WAIT_SECONDS
 
+        # 1. List the due topics.
         due = [topic for topic in (POLICY, *cursor.watched, DUTIES) if self._is_due(topic)]
         # Topics that failed earlier go last, so that they cannot starve the other topics.
         due.sort(key=lambda topic: topic in self._retry_delays)
 
+        # 2. Read topics until the time limit, so that a backlog cannot delay a new urgent notification.
         min_topics = _MIN_COMBINED_TOPICS if self._combines else 1
         topics: list[Topic] = []
         send_errors: dict[str, Exception] = {}
@@ -239,19 +258,22 @@ class ChannelDispatcher:
             if not self._combines:
                 send_errors |= self.sender.send_separately(topic.unsent)
 
+        # 3. Send each person one email, once it is as complete as possible.
         if self._combines and any(topic.unsent for topic in topics):
-            # Whatever caused these messages may also have given their recipients a duty.
+            # Whatever caused these messages may also have given their recipients a duty. The duties are
+            # read even if they are not due, because they would otherwise follow in a second email.
             if all(topic.name != DUTIES for topic in topics):
                 topics.append(self._reader.read(DUTIES, cursor.since))
 
-            # If a new policy arrived during this pass, only some topics may have seen it. The pass is then
-            # repeated, so that one email tells all of its effects. A policy needs a quorum, so one member
-            # cannot use this to hold back an alert.
+            # If a new policy arrived during this pass, only some topics may have seen it. Nothing is sent
+            # then, and every topic is left for the next pass, so that one email tells all of its effects.
+            # A policy needs a quorum, so one member cannot use this to hold back an alert.
             newer = self._context.entries(cursor.position, wait_seconds=0)
             if any(stored.entry.type is EntryType.POLICY for stored in newer):
                 return set(), [topic.name for topic in topics] + due
             send_errors = self.sender.send_combined([unsent for topic in topics for unsent in topic.unsent])
 
+        # 4. Schedule the topics that were read. Those that get no next check are finished.
         for topic in topics:
             self._reschedule(topic, send_errors.get(topic.name, topic.delay_error))
         finished = {topic.name for topic in topics if topic.name not in self._next_check}
@@ -261,6 +283,8 @@ class ChannelDispatcher:
         """Report a topic's error, and schedule its next check. A finished topic leaves the schedule."""
         name = topic.name
         error = topic.read_error or send_error
+        # Duties are sent only by the read that leaves no release unread. An earlier read has sent nothing,
+        # so it must not clear the report of a failed send.
         if name == DUTIES and not topic.read_error and not self._reader.unread_releases:
             # Everyone shares this topic, so a retry delay for one wrong address would hold back the others'
             # duties. The failure is reported separately, and the next regular check sends the message again.

@@ -148,7 +148,8 @@ class TopicReader:
             releases = {duty.release for duty in new_duties}
             release = releases.pop() if len(releases) == 1 else None
             marks = {make_mark(duty.identity) for duty in new_duties}
-            for message in self._sender.address(channel, notification, release, state, set()):
+            # The duties that were already sent are left out above, so ``address`` has nobody to skip.
+            for message in self._sender.address(channel, notification, release, state, sent=set()):
                 topic.unsent.append(Unsent(topic.name, message, DUTIES, marks))
 
     def _read_release(
