@@ -22,7 +22,8 @@ Each type of entry changes these parts of the state::
 Two records cut across these types. An entry that is a *stop* (a veto, rejection, cancellation, hold,
 revocation, or any policy but the first) is recorded in ``LogState.stops`` until the agents have cosigned it.
 A request that ends without a result becomes an *interruption*, so that its requester can be asked to
-repeat it.
+repeat it. An interruption is only a candidate for that. Even a vetoed request becomes one, and
+``quorumseal.rules.work`` later leaves out the requests that someone has objected to.
 
 The kernel's state has two lists that grow with the log: the outcomes, and the past requests. A ``LogState``
 omits both. This module loads from the store what the kernel needs for one entry, and drops it afterward, so
@@ -170,6 +171,7 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
 def _witness_state_for(entry: Entry, state: LogState, history: LogHistory) -> WitnessState:
     """Return the witness state, plus the earlier request with the same digest if this entry repeats one."""
     # The kernel refuses a repeated request, but only if it finds the earlier one in ``opened``.
+    # ``previous`` links an entry to the one before it in its ceremony, and a request is the first entry.
     is_request = entry.type is EntryType.STATEMENT and entry.previous is None
     if is_request and entry.ceremony and history.find(index_keys.statement(entry.ceremony)):
         return replace(state.witness_state, opened={entry.ceremony: entry.at})
@@ -207,15 +209,21 @@ def _check_roots_kept(entry: Entry, old: LogState) -> None:
 
 
 def stage_unsigned_policy(state: LogState, entry: Entry) -> StagedEntry:
-    """Compute the state after a policy entry WITHOUT verifying the entry. Use this only for a forecast."""
+    """Compute the state after a policy entry WITHOUT verifying the entry. Use this only for a forecast.
+
+    A forecast shows administrators what a proposed policy would do to unfinished work, before they sign it
+    (see ``quorumseal.policy.work_forecast``). The result must never reach the real store.
+    """
     body = read_body(entry, PolicyEntryBody)
     policy = read_policy(body.signed.policy.payload)
 
-    # Imitate what the kernel's ``append`` would return. A new origin starts a new log with an empty tree.
+    # The kernel's ``append`` would refuse a policy that lacks its signatures, so build its result by hand.
+    # A new origin starts a new log, with an empty tree and only the inherited outcomes.
     old = state.witness_state
     if policy.log.origin != old.policy.log.origin:
         old = replace(old, tree=Frontier(), outcomes=body.inherited, head=policy.seen)
 
+    # Every policy becomes a leaf of the tree, ends the open ceremonies, and settles the outcomes so far.
     tree, _ = old.tree.extend([leaf_hash(entry.data)])
     new = replace(old, policy=policy, tree=tree, at=entry.at, open={}, settled=old.head)
     return _stage_policy(state, new, entry)
@@ -226,7 +234,8 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
     logged = LoggedPolicy.of(StoredEntry.of(old.size if old else 0, entry))
     policy = witness_state.policy
 
-    # A key stays blocked until a policy drops it or unblocks it.
+    # A key stays blocked until a policy drops it or unblocks it. ``blocked`` starts as the IDs of the keys
+    # that stay blocked. If the policy starts a log, its own list replaces them below, and must include them.
     blocked: frozenset[str] = frozenset()
     stops = StopTracker()
     if old is not None:
@@ -283,6 +292,7 @@ def _with_interruptions(
     interruptions = list(state.interrupted)
     for ceremony in ended:
         request = ceremony.request
+        # Only a requester's own objection is considered here. ``rules.work`` considers everyone else's.
         is_withdrawn = bool(rejecters_of(ceremony.ceremony) & request.requesters)
         if not is_withdrawn:
             interruptions.append(
@@ -360,6 +370,7 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
     """
     state = staged.state  # This state already includes the note, whose position is ``state.size - 1``.
     entry = staged.entry
+    # A note can name a ceremony, but is never part of the chain of entries that ``previous`` links.
     require(entry.previous is None, "note.misplaced")
     if is_cosignature(entry):
         return _apply_cosignature(state, entry, history)
@@ -427,6 +438,8 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
 
     # 4. Credit the newest covered status entry, if there is one. It must be under the active policy, and this
     # witness must not have cosigned it already. The tracker remembers this note, to build a status file.
+    # The first ``lacks_status`` only saves a lookup if the witness has the log's newest status. The second
+    # one decides, because the checkpoint may cover only an older status.
     is_witness = any(witness.name == name for witness in state.policy.log.witnesses)
     if is_witness and tracker.lacks_status(name, tracker.last_status):
         for status in history.find(index_keys.STATUSES, newest=1, before=end):

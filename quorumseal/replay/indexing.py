@@ -5,6 +5,9 @@
 ``index_keys.released("widget", "1.0")``, so a rule can later ask whether that version was released without
 reading the whole log. ``appending`` calls these functions only for entries that it has validated. They
 refuse nothing, and change no state.
+
+In this module, the functions' names and the variable ``keys`` refer to index keys. The cryptographic keys of
+signers and of the log are called *public keys*.
 """
 
 from quorumseal.kernel.ceremony import Ceremony
@@ -32,7 +35,10 @@ def keys_for_policy(old: LogState | None, new: LogState) -> list[str]:
 
 
 def _listing_keys(old: LogState | None, policy: Policy, root: Root) -> list[str]:
-    """Index a policy by the keys that it adds, drops, or moves, and by their owners."""
+    """Index a policy by the public keys that it adds, drops, or moves, and by their owners.
+
+    A *listing* is a public key with its use and its owner. A key *moves* if its use or its owner changes.
+    """
     old_listings = listings_of(old.policy, old.root) if old else []
     changed = set(listings_of(policy, root)) ^ set(old_listings)
     subjects = {subject for _, name, key in changed for subject in (name, key.id, key.mldsa44) if subject}
@@ -43,7 +49,7 @@ def _listing_keys(old: LogState | None, policy: Policy, root: Root) -> list[str]
 
 
 def _signer_keys(old: LogState | None, signed: SignedPolicy) -> list[str]:
-    """Index a policy by the keys that signed it, or that signed a root which it introduces."""
+    """Index a policy by the public keys that signed it, or that signed a root which it introduces."""
     old_roots = old.signed.roots if old else ()
     new_roots = [root for root in signed.roots if root not in old_roots]
     key_ids = {
@@ -53,7 +59,7 @@ def _signer_keys(old: LogState | None, signed: SignedPolicy) -> list[str]:
 
 
 def keys_for_new_log(policy: Policy, kept_blocks: frozenset[str]) -> list[str]:
-    """Return the further keys of a log's first entry. ``kept_blocks`` continue from the previous log."""
+    """Index a log's first entry as the start of a log. ``kept_blocks`` continue from the previous log."""
     keys = [index_keys.LOGS, index_keys.origin(policy.log.origin)]
     keys += map(index_keys.carried_block, sorted(blocks_of(policy) - kept_blocks))
     keys += map(index_keys.discarded, sorted(discarded_of(policy)))
@@ -85,7 +91,12 @@ def keys_for_statement(ceremony: Ceremony, history: LogHistory) -> list[str]:
 
 
 def keys_for_veto(vetoed: Request | Veto, history: LogHistory) -> list[str]:
-    """Index a veto by its version, and by the files that were requested since the previous such veto."""
+    """Index a veto by its version, and by the files that were requested since the previous such veto.
+
+    The files of earlier requests are already indexed under an earlier veto, which is enough to find out that
+    they were vetoed as this version. A veto that is a ``Rejection`` names only a request, so ``vetoed`` is
+    then that request, which supplies the action, the product, and the version.
+    """
     version_key = index_keys.vetoes(vetoed.action, vetoed.product, vetoed.version)
     previous = history.find(version_key, newest=1)
     start = previous[0].position if previous else -1
@@ -97,6 +108,8 @@ def keys_for_veto(vetoed: Request | Veto, history: LogHistory) -> list[str]:
 
     file_keys = [index_keys.vetoed_file(vetoed.product, sha256) for sha256 in sorted(hashes)]
     keys = [version_key, *file_keys]
+    # A veto after the approval can pause the release's delivery. ``record.unfinished`` finds such releases
+    # by this index key, because they have no open request.
     if history.find(index_keys.released(vetoed.product, vetoed.version), newest=1):
         keys.append(index_keys.LATE_VETOES)
     return keys
@@ -118,6 +131,7 @@ def keys_for_commit(request: Request, head: str) -> list[str]:
     if request.action.releases:
         keys += [index_keys.released(product), index_keys.released(product, request.version)]
         keys += {index_keys.released_file(product, file.digest.sha256) for file in request.artifacts}
+        # None stands for any product. It serves lookups that know only a file's hash.
         keys += {index_keys.released_file(None, file.digest.sha256) for file in request.artifacts}
     else:
         keys += [index_keys.revocations(), index_keys.revocations(product), index_keys.STOPS]
@@ -132,6 +146,7 @@ def keys_for_declaration(declaration: RequestDeclaration, request: Request) -> l
     if isinstance(declaration, GoAhead):
         keys.append(index_keys.GO_AHEADS)
     if isinstance(declaration, Receipt) and declaration.signed:
+        # Platform signing changes a file's hash. A lookup in all products (None) must find the new hash too.
         files = declaration.signed.new_files(request)
         keys += {index_keys.released_file(None, file.digest.sha256) for file in files}
     return keys
