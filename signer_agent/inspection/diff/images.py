@@ -68,7 +68,8 @@ def add_images(
     """Add the changed files and the findings of all images to ``builder``, and return their summaries."""
     changes = compare_settings(inputs.images)
     findings = report_settings(changes, is_first=inputs.is_first)
-    # The values follow these findings at once, so the findings need not repeat the names.
+    # The details of these findings are the names of the changed settings. The summaries show those names with
+    # their values, so only the warnings are kept, and without their details.
     warnings = tuple(replace(found, details=()) for found in findings if found.is_warning)
     builder.findings += warnings
 
@@ -116,7 +117,14 @@ def _add_changes(
     groups: Sequence[ChangeGroup],
     until: float,
 ) -> None:
-    """Add one image's changed files to ``builder``, and its packages and directories to ``summaries``."""
+    """Add one image's changed files to ``builder``, and its packages and directories to ``summaries``.
+
+    Each group has the changes that exactly the same platforms share. ``platform_names`` lists those
+    platforms, and ``place`` is their label in the diff. The changed files are the same in all of them, so
+    they are read from only the first one, which is ``platform``.
+
+    ``until`` is the deadline for reading files, as a value of ``time.monotonic``.
+    """
     platforms_by_line = defaultdict[_Line, list[str]](list)
     for group in groups:
         platform = group.platform
@@ -131,7 +139,8 @@ def _add_changes(
         for line in _compare_packages(group.changes, old, new, until):
             platforms_by_line[line] += group.platform_names
 
-    # Platforms whose databases differ can still have the same update, which is shown only once.
+    # Platforms whose databases differ can still have the same update, which is shown only once. Such
+    # platforms are in different groups, so the place of each line is computed again.
     lines_by_place = defaultdict[str, list[_Line]](list)
     for line, platforms in platforms_by_line.items():
         lines_by_place[image.name_place(dict.fromkeys(platforms))].append(line)
@@ -187,7 +196,11 @@ def _summarize_settings(
 
 
 def _find_position_for_packages(files: Sequence[ChangedFile]) -> int:
-    """Let a short change to the application precede the packages, which stay near the top."""
+    """Let a short change to the application precede the packages, which stay near the top.
+
+    The packages go before the first file that would push them too far down, that has no lines to read, or
+    that is a package database, whose raw lines are easier to understand after their summary.
+    """
     lines = 0
     for position, file in enumerate(files):
         lines += 2 + sum(map(len, file.hunks))  # A file's heading needs room too.
@@ -234,7 +247,11 @@ def _list_packages(database: bytes) -> Iterator[tuple[str, str]]:
 
 
 def _describe_directories(changes: Sequence[FileChange]) -> Iterator[str]:
-    """Count the files in the first two levels of directories, starting with those of the last layers."""
+    """Count the files in the first two levels of directories, starting with those of the application.
+
+    ``changes`` is already sorted by ``FileChange.image_order``, which guesses that the application is in the
+    image's last layers. The limit on directories therefore tends to cut off the base image first.
+    """
     by_directory = defaultdict[str, list[FileChange]](list)
     for change in changes:
         if not change.name.endswith("/"):
