@@ -20,8 +20,16 @@ operator invites auditors again. Only two unsigned things are taken from a backu
 * The email addresses, if the database has none. Without them, nobody would hear of an emergency release. An
   edited address could hide one from its owner, so the result lists them for the operator to check.
 
-The versions and key blocks of a discarded history are stored in the restored database until a new log starts.
-Otherwise, an operator who repeats the command, for example with one more export, would drop them unnoticed.
+A *mark* records in the restored database what a discarded history had, until a new log starts. Otherwise, an
+operator who repeats the command, for example with one more export, would drop those losses unnoticed. For
+example, if the discarded history has a veto of app 1.2 and a block of Carol's key, there are three marks:
+
+* ``app@1.2``, a version that the new log's policy must list as discarded.
+* The ID of Carol's key, which that policy must keep blocked.
+* ``*``, which only says that something was lost.
+
+Each mark is the name of a key-value item, whose value is the origin of the kept log. The rollback detector
+looks only at these values, and lets nobody append to a log that they name. Any mark therefore halts that log.
 """
 
 import os
@@ -63,8 +71,10 @@ from quorumseal.terminal.untrusted_text import shell_quote
 DATABASE: Final = Path("database")
 """The name by which messages and ``--discard`` refer to the current database."""
 _ANY_LOSS: Final = "*"
-"""A mark that halts the kept log even if the loss, such as a policy, has no version and no key."""
+"""The mark for every loss. Without it, a loss with no version and no key, such as a policy, would leave no
+mark, and the rollback detector would let the kept log continue."""
 _NEW_DATABASE: Final = Path("new-database")
+"""The name of the database to restore into, if it is not the one that was in use until now."""
 _DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.unusable")
 
 
@@ -142,6 +152,8 @@ def rebuild_database(
     with temporary_directory(database, data_dir) as directory:
         with ExitStack() as stack:
             # 1. Replay the sources, and choose the history that has everything.
+            # DATABASE always names the database that was in use. Usually, that is also the destination, so
+            # the two keys below are equal, and there is one item. A move to another database has two.
             destination = _NEW_DATABASE if former_database else DATABASE
             databases = {DATABASE: former_database or database, destination: database}
             replayer = _Replayer(stack, directory, databases, organization, at)
@@ -154,15 +166,17 @@ def rebuild_database(
             losses = tuple(loss for branch in related for loss in _find_losses(branch, winner))
 
             # 3. Decide whether to append to the current database, or to prepare its replacement.
-            current = _find_storage(winner, destination)
-            if current is None or former_database or discarded or any(map(is_backup, files)):
+            # The winner's storage is always a temporary database, so it can become the replacement.
+            appendable = _find_storage(winner, destination)
+            if appendable is None or former_database or discarded or any(map(is_backup, files)):
                 target = winner.storage
             else:
-                target = current
+                target = appendable
 
             # 4. Give the target the chosen history, and the marks of what was discarded.
             if tip := _find_tip(winner.storage):
                 check_tip(tip)
+                # If the target is the winner's storage, it has these entries, and gains only attachments.
                 items = chain(read_database(winner.storage), _read_attachments(sources, but=target))
                 tip = import_log(target, items, at=at)
                 related_sources = [source for branch in (*kept, *related) for source in branch.sources]
@@ -171,10 +185,12 @@ def rebuild_database(
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
                 )
-            if target is current:
+            if target is appendable:
                 return RestoreResult(tip=tip, losses=losses)
 
             # 5. Add the data that is not in the log, and replace the database.
+            # From here on, the target is the temporary database, and every source is only read. Among them,
+            # ``intact`` is the database that was in use, if its unsigned data can still be trusted.
             check_stopped()
             intact = _find_intact_database(sources)
             _copy_unlogged_data(sources, intact, target, restore_signatures)
@@ -273,26 +289,34 @@ def _find_newest_copy(sources: Sequence[_Source], *, but: Storage | None) -> tup
 
 
 def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str], frozenset[str]]:
-    """Return the discarded versions and the IDs of the discarded blocks that no new log has listed yet."""
+    """Return the marks that the next log must still list: the versions, and the IDs of the keys to block.
+
+    A mark is settled once the first policy of a log that follows the halted one lists it. The result never
+    has ``_ANY_LOSS``, which is neither a version nor a key.
+    """
+    # Each item has the position at which a log starts, and the versions and keys that its first policy lists.
     listed = [
         (log.position, discarded_of(log.policy) | blocks_of(log.policy)) for log in all_logs(transaction)
     ]
 
-    marks = set[str]()
-    for name, origin in transaction.kv_items(DISCARDED_KIND).items():
-        first = find_first_position(transaction, origin.decode(errors="replace"))
-        if first is None or not any(position > first and name in names for position, names in listed):
-            marks.add(name)
+    pending = set[str]()
+    for mark, origin in transaction.kv_items(DISCARDED_KIND).items():
+        halted_start = find_first_position(transaction, origin.decode(errors="replace"))
+        # A list in the halted log itself, or in an older one, belongs to an earlier recovery.
+        if halted_start is None or all(start <= halted_start for start, marks in listed if mark in marks):
+            pending.add(mark)
 
-    versions = frozenset(name for name in marks if "@" in name)
-    blocks = listed_keys(state.policy, state.root) & marks
+    # Marks have no type. A version has the form PRODUCT@VERSION, and a key matters only while it is listed.
+    versions = frozenset(mark for mark in pending if "@" in mark)
+    blocks = listed_keys(state.policy, state.root) & pending
     return versions, blocks
 
 
 def _store_marks(target: Storage, tip: LogTip, losses: Sequence[Loss], sources: Sequence[_Source]) -> None:
-    """Store the versions and keys in ``losses``, and those that a database has from an earlier attempt.
+    """Store the marks for ``losses``, and those that a database has from an earlier attempt.
 
-    A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
+    A backup's marks are not taken, because its editor could plant them. They must not vanish unnoticed
+    either, so the restore fails if only a backup has a mark.
     """
     origin = tip.state.policy.log.origin.encode()
     marks = {name for loss in losses for name in (_ANY_LOSS, loss.release, *loss.keys) if name}
@@ -304,6 +328,7 @@ def _store_marks(target: Storage, tip: LogTip, losses: Sequence[Loss], sources: 
         with source.storage.reading() as reader:
             versions, blocks = read_marks(reader, tip.state)
             in_source = set(versions | blocks)
+            # No policy lists this mark, so it is pending for as long as the log that it halted is the newest.
             if reader.kv_items(DISCARDED_KIND).get(_ANY_LOSS) == origin:
                 in_source.add(_ANY_LOSS)
 
@@ -497,6 +522,11 @@ def _explain_conflict(
 
 
 def _find_losses(discarded: _Branch, kept: _Branch) -> list[Loss]:
+    """Return what only ``discarded`` has. Both branches must have a log, so there are always two histories.
+
+    ``_choose`` compares only branches that disagree, and an empty log agrees with every other one.
+    ``_replay_related`` returns only branches that share a first policy with the winner.
+    """
     with discarded.storage.reading() as old, kept.storage.reading() as new:
         histories = []
         for reader in (old, new):
