@@ -16,14 +16,16 @@ from tests.harness.waiting import eventually
 pytestmark = pytest.mark.slow
 
 PROMPT = """
-import pathlib, signal
+import pathlib, select, signal, sys
 from signer_agent.review.browser import temporary_page_path
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 with temporary_page_path() as path:
     pathlib.Path(path).touch()
     print(path, flush=True)
-    input()
+    # A blocking read would miss a signal that arrives just before the read begins.
+    while not select.select([sys.stdin], [], [], 0.05)[0]:
+        pass
 """
 BROWSER = """
 import json, os, pathlib, sys
