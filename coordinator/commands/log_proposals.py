@@ -5,7 +5,7 @@ import os
 from datetime import UTC, datetime
 from pathlib import Path
 
-from coordinator.log.recovery import read_marks
+from coordinator.log.marks import read_marks
 from coordinator.log.tip import load_tip
 from coordinator.membership.operator_changes import put_drafted
 from coordinator.membership.store import StoredProposal, load_membership, remove

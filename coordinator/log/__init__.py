@@ -11,5 +11,6 @@ second history. ``rollback_detector`` prevents that, with the help of a file out
 high-water mark.
 
 The remaining modules serve the operator. ``backup`` copies a database, ``log_import`` replays entries into
-one, ``recovery`` chooses the history to restore, and ``upgrade`` migrates an older database.
+one, and ``upgrade`` migrates an older database. ``recovery`` chooses the history to restore among the
+``restore_sources``, and ``marks`` remembers what it has discarded.
 """

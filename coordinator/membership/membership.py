@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Final
 
-from coordinator.log.recovery import read_marks
+from coordinator.log.marks import read_marks
 from coordinator.log.tip import LogTip, load_tip
 from coordinator.membership.enrollments import enroll, invite_as, retire_credentials
 from coordinator.membership.members import Caller, MemberDirectory

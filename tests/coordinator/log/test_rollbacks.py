@@ -8,7 +8,8 @@ import pytest
 
 from coordinator.log.backup import write_backup
 from coordinator.log.log_import import import_log
-from coordinator.log.recovery import DATABASE, rebuild_database
+from coordinator.log.recovery import rebuild_database
+from coordinator.log.restore_sources import DATABASE
 from coordinator.log.rollback_detector import DISCARDED_KIND, find_rollback
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
