@@ -10,8 +10,8 @@ the events. ``finding_types`` defines the review results that approvers sign, an
 ``attachment_reader`` reads the findings and free-form text that signed statements refer to by digest.
 ``source_ties`` collects what ties compiled files to their source, and ``plain_rejections`` finds the vetoes
 that are shown as part of a rejection.
-``key_kinds`` names the kind of key behind an approval. ``duties`` says who has to do what next, in the types
-of ``next_steps``, and ``unfinished`` finds the versions for which anyone may have a duty.
+``key_kinds`` names the kind of key behind an approval. ``duties`` says who has to do what next, with the
+rules in ``steps`` and the types of ``next_steps``. ``unfinished`` finds the versions that may have a duty.
 
 This package only collects facts. ``quorumseal.rules`` decides who can approve a request and whether a
 release is valid.

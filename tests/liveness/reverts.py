@@ -8,7 +8,8 @@ A change to the events or their weights gives every seed another history. To fin
 from typing import Final, NamedTuple
 
 from quorumseal.policy.root_roles import root_roles_of
-from quorumseal.record.duties import _DutyFinder, list_emergency_targets
+from quorumseal.record.steps import abandoned_work, approved_release, new_request
+from quorumseal.record.steps.context import DutyContext
 from quorumseal.replay.stops import StopTracker
 from quorumseal.rules import version_conflicts, work
 from quorumseal.rules.delivery import _DeliveryFinder
@@ -46,7 +47,7 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "a decoy with other files hides a duty": Revert(
-        PlantedBug(_DutyFinder._is_continued, "has_same_files(other, work)", "True"),
+        PlantedBug(abandoned_work._is_continued, "has_same_files(other, work)", "True"),
         seed=6,
         failure="Forgotten request",
     ),
@@ -70,7 +71,7 @@ REVERTS: Final = {
         failure="Unwanted work",
     ),
     "work outlasts its deadline": Revert(
-        PlantedBug(_DutyFinder._for_abandoned_work, "is_in_time(work, at=self._at)", "True"),
+        PlantedBug(abandoned_work.for_abandoned_work, "is_in_time(work, at=context.at)", "True"),
         seed=13,
         failure="Unwanted work",
     ),
@@ -90,42 +91,42 @@ REVERTS: Final = {
         failure="Refused advice",
     ),
     "impossible work is not reported": Revert(
-        PlantedBug(_DutyFinder._cannot_finish, "code not in _SETTLED_BY_QUORUM", "False"),
+        PlantedBug(DutyContext.cannot_finish, "code not in _SETTLED_BY_QUORUM", "False"),
         seed=10,
         failure="Dead end",
     ),
     "anyone is told to repeat an author's files": Revert(
-        PlantedBug(_DutyFinder._request, "needs_files=True", "needs_files=False"),
+        PlantedBug(new_request.ask_for_request, "needs_files=True", "needs_files=False"),
         seed=5,
         failure="Refused advice",
     ),
     "nobody replaces an author": Revert(
-        PlantedBug(_DutyFinder._request, "if result.admitted:", "if False:"),
+        PlantedBug(new_request.ask_for_request, "if result.admitted:", "if False:"),
         seed=5,
         failure="False alarm",
     ),
     "a stop is not repeated": Revert(
-        PlantedBug(_DutyFinder._continue, "self._repeat_stop(work)", "()"),
+        PlantedBug(abandoned_work._continue, "_repeat_stop(context, work)", "()"),
         seed=7,
         failure="Dead end",
     ),
     "an emergency is not declared again": Revert(
-        PlantedBug(_DutyFinder._continue, "self._escalate_again(work)", "()"),
+        PlantedBug(abandoned_work._continue, "_escalate_again(context, work)", "()"),
         seed=12,
         failure="Forgotten request",
     ),
     "a ratification is not work": Revert(
-        PlantedBug(_DutyFinder._approve_again, "is_unratified or ", ""),
+        PlantedBug(approved_release._needs_new_approval, "is_unratified or ", ""),
         seed=91,
         failure="Dead end",
     ),
     "an invalidated release is not work": Revert(
-        PlantedBug(_DutyFinder._lacks_valid_bundle, "_FIXED_BY_NEW_APPROVAL", "()"),
+        PlantedBug(approved_release._lacks_valid_bundle, "FIXED_BY_NEW_APPROVAL", "()"),
         seed=54,
         failure="Dead end",
     ),
     "a missing signature is not work": Revert(
-        PlantedBug(_DutyFinder._approve_again, "self._cannot_be_signed()", "False"),
+        PlantedBug(approved_release._needs_new_approval, "_cannot_be_signed(context)", "False"),
         seed=20,
         failure="Dead end",
     ),
@@ -135,36 +136,36 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "a report is not work": Revert(
-        PlantedBug(_DutyFinder.for_missing_reports, "emergency.declarations(Report)", "True"),
+        PlantedBug(approved_release.for_missing_reports, "emergency.declarations(Report)", "True"),
         seed=4,
         failure="Dead end",
     ),
     "a delivery is not work": Revert(
-        PlantedBug(_DutyFinder.for_approved_release, "self._publish()", "()"),
+        PlantedBug(approved_release.for_approved_release, "_publish(context)", "()"),
         seed=3,
         failure="Dead end",
     ),
     "holders are not asked to accept": Revert(
-        PlantedBug(_DutyFinder.for_approved_release, "self._attend_holders()", "()"),
+        PlantedBug(approved_release.for_approved_release, "_attend_holders(context)", "()"),
         seed=7,
         failure="Dead end",
     ),
     "an emergency's bundle is not replaced": Revert(
-        PlantedBug(_DutyFinder.for_approved_release, "self._replace_bundle()", "()"),
+        PlantedBug(approved_release.for_approved_release, "_replace_bundle(context)", "()"),
         seed=170,
         failure="Dead end",
     ),
     "a veto of approved files asks for no stop": Revert(
         PlantedBug(
-            _DutyFinder.for_approved_release,
-            "yield from self._stop_release(self._state.policy.persons)\n    elif",
+            approved_release.for_approved_release,
+            "yield from _stop_release(context, context.people)\n    elif",
             "pass\n    elif",
         ),
         seed=198,
         failure="Dead end",
     ),
     "a release that lost its witnesses is not work": Revert(
-        PlantedBug(_DutyFinder._lacks_valid_bundle, "_FIXED_BY_NEW_APPROVAL", "(Validity.REVOKED_KEY,)"),
+        PlantedBug(approved_release._lacks_valid_bundle, "FIXED_BY_NEW_APPROVAL", "(Validity.REVOKED_KEY,)"),
         seed=304,
         failure="Dead end",
     ),
@@ -180,8 +181,8 @@ REVERTS: Final = {
     ),
     "a waiting witness is asked to cosign": Revert(
         PlantedBug(
-            _DutyFinder._witness,
-            "{other for other in awaited if not self._state.witnesses_awaited_by(other)}",
+            approved_release._list_next_cosigners,
+            "{other for other in awaited if not state.witnesses_awaited_by(other)}",
             "{name}",
         ),
         seed=312,
@@ -224,7 +225,7 @@ REVERTS: Final = {
         failure="Lost pause",
     ),
     "a person must replace an image's bundle": Revert(
-        PlantedBug(list_emergency_targets, " and not target.is_image", ""),
+        PlantedBug(approved_release.list_emergency_targets, " and not target.is_image", ""),
         seed=439,
         failure="Unwanted work",
     ),

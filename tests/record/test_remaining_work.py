@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which deadlines, deliveries, and revoked keys leave work to do."""
 
-from quorumseal.record.duties import list_emergency_targets
+from quorumseal.record.steps.approved_release import list_emergency_targets
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.statements.notes import Extension
 from tests.harness.documents import DAY, MINUTE, revoked_keys
