@@ -5,8 +5,9 @@ Every release command runs in a ``command_context.CommandContext``, which combin
 the command's output, and uses ``release_argument`` to work out which request the user means.
 ``release_history`` looks up a product's other releases, ``last_reviewed`` remembers which request the signer
 last saw, and ``bundle_download`` downloads and verifies bundles and status files. ``confirmations`` waits
-for a rejection, hold, revocation, or policy to be confirmed, and says who has yet to receive it.
-``stop_reminder`` decides when other screens warn about that.
+for a rejection, hold, revocation, or policy to be confirmed, and says who has yet to receive it. Its
+report includes ``late_objections`` and ``policy_cautions``. ``stop_reminder`` decides when other screens warn
+about an unconfirmed stop.
 
 The screens themselves are drawn by ``quorumseal.terminal``.
 """

@@ -21,7 +21,8 @@ from quorumseal.replay.policy_lookup import policy_with_digest
 from quorumseal.replay.stops import cosigners_of, witness_owner
 from quorumseal.terminal.formatting import names_text
 from signer_agent.agent import Agent
-from signer_agent.releases.confirmations import describe_blocked_keys, examine_stops, host_text, newest_stops
+from signer_agent.releases.confirmations import describe_blocked_keys, examine_stops, newest_stops
+from signer_agent.releases.policy_cautions import host_text
 from signer_agent.replica.own_stops import OwnStop, StopKind, find_effect, forget_command, read_stops
 from signer_agent.signing.statements import now
 
