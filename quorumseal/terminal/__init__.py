@@ -6,7 +6,7 @@ Text written by someone else, such as a file name or a requester's reason, must 
 ``untrusted_text``, so that an attacker cannot use the text to imitate Quorumseal's own output.
 ``formatting`` and ``times`` format counts, lists of names, sizes, and dates. ``status_line`` shows progress.
 
-The remaining modules draw screens, parts of screens, and CSV tables. ``record_screen`` draws a release record
-(see ``quorumseal.record``) with its findings and its timeline, and starts it with the sentence from
-``summary_line``. ``error_screen`` draws the error that ends a failed command.
+The remaining modules draw screens, parts of screens, and CSV tables. ``record_screen``, ``review_screen``,
+and ``list_screen`` draw a release record (see ``quorumseal.record``), with the sentence from ``summary_line``
+and the findings from ``finding_lines``. ``error_screen`` draws the error that ends a failed command.
 """

@@ -13,7 +13,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.terminal.formatting import count_text, names_text
-from quorumseal.terminal.record_screen import draw_review
+from quorumseal.terminal.review_screen import draw_review
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import (

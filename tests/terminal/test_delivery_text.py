@@ -12,7 +12,8 @@ from quorumseal.rules.delivery import DeliveryState
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.duty_text import next_commands, situation_text
-from quorumseal.terminal.record_screen import draw_list, draw_next_steps, draw_record
+from quorumseal.terminal.list_screen import draw_list
+from quorumseal.terminal.record_screen import draw_next_steps, draw_record
 from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from tests.harness.findings import org_with_findings
 from tests.release_key.harness import listing

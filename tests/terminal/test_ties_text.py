@@ -20,7 +20,8 @@ from quorumseal.record.finding_types import (
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import SourceRepository
 from quorumseal.terminal import layout
-from quorumseal.terminal.record_screen import draw_record, draw_review
+from quorumseal.terminal.record_screen import draw_record
+from quorumseal.terminal.review_screen import draw_review
 from quorumseal.terminal.ties_text import describe_ties
 from tests.harness.documents import subject
 from tests.harness.findings import org_with_findings

@@ -11,8 +11,8 @@ from io import StringIO
 from typing import Final, NamedTuple
 
 from quorumseal.record.severity import Severity
+from quorumseal.terminal.finding_lines import draw_findings
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
-from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 from signer_agent.inspection.diff.model import (

@@ -16,7 +16,8 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from quorumseal.terminal.record_screen import draw_list, draw_record
+from quorumseal.terminal.list_screen import draw_list
+from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import Viewer
 from signer_agent.home.home import TargetCommands
