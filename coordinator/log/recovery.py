@@ -60,7 +60,7 @@ class RestoreResult(Frozen):
     addresses: tuple[tuple[str, str], ...] = ()
     """The names and email addresses that were taken from a backup, and that nothing authenticates."""
     addresses_from: Path | None = None
-    """The source of ``addresses``, if there are any. A member can pass off a backup as a log export."""
+    """The source of ``addresses``, if there are any. It can be a backup that was sent as a log export."""
 
     @property
     def entries(self) -> int:
@@ -207,7 +207,7 @@ def _copy_unlogged_data(
     """Copy the key-value items of the intact database, and from the others only what cannot do harm.
 
     That is the evidence of a rollback, and the release signatures, which can be verified. The intact database
-    has its signatures among its items. Its marks and evidence are merged with those of the others instead.
+    has its signatures among its items. Its marks have already been stored, and its evidence is merged.
     """
     for source in sources:
         if source.storage is not None and source.storage is not intact:

@@ -7,6 +7,8 @@ it again, and Carol approves it. The row is either only a fact, or an *exception
 * A rejection opposes the files of one request. If all approved files are new, the row is a fact, because that
   is how a fix looks. If at least one file is the same as before, the row is an exception.
 * A veto opposes the whole version. The row is an exception even with new files, unless Bob approved them too.
+  A veto that is limited to emergencies does that only for an emergency. For a regular release, it has the
+  effect of a rejection, so only the files decide.
 
 What someone signed does not always say which of the two applies. There are four kinds of objection:
 
@@ -116,7 +118,8 @@ def _describe_late_vetoes(
     approved = f"{approvers_text(ceremony)} approved {request_text(ceremony.request)}"
     message = f"{approved}, and a veto by {names_text(vetoers)} was logged afterward"
     row = describe_ceremony(ceremony, audit, message, rejected_by=vetoers, same_files=True)
-    row = _add_reasons(row, [_as_objection(veto, ()) for veto in vetoes], audit)
+    # Only the reasons are needed here, so the objections are built without any requests or files.
+    row = _add_reasons(row, [_as_objection(veto, releases=()) for veto in vetoes], audit)
     return replace(row, at=vetoes[0].at, counts_as=("veto after an approval", "vetoes after an approval"))
 
 

@@ -195,6 +195,7 @@ def _check_new_log(new: WitnessState, old: LogState, history: LogHistory) -> Non
     # If two logs shared an origin, they would look like a split view, and could hide a real one.
     require(find_first_position(history, origin) is None, "log.origin", origin=origin)
     require(has_seal(new.policy, old.seal) and new.policy.history == old.policy.lineage, "log.seal")
+    # The new log may inherit only some of the outcomes, because old releases can be retired.
     require(set(new.outcomes) <= set(outcomes_of(old, history)), "log.seal")
 
 

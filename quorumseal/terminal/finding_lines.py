@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the findings of a review, from the most to the least severe.
+"""Draws the findings of a review, which are generally ordered from the most to the least severe.
 
 *Local* findings were made on this computer, and are printed as ordinary output. *Shared* findings are those
 that other signers have attached to their decisions. They are untrusted, so they are quoted behind a ``│``,
-and their number is limited. No screen ever states that a release is safe.
+and some details and informational ones are omitted. No screen ever states that a release is safe.
 
 A finding has a headline, and may have details, such as file names. A screen shows only the first few details,
 which are the finding's ``excerpt``, and counts the rest. The findings about an image's settings and labels
@@ -41,7 +41,7 @@ from quorumseal.terminal.untrusted_text import visible
 
 MAX_INFORMATIONAL_FINDINGS: Final = 4
 MAX_FINDINGS_WITH_QUOTES: Final = 5
-"""Both limits apply per group of signers, so that one signer cannot push other output off the screen."""
+"""Both limits apply per group of signers, so that one signer cannot use up the room of another."""
 _USUAL_LIMITS: Final = (DOWNLOADED, "baseline", "no-baseline", "not-judged")
 """The codes of the usual limits: the files were downloaded, which earlier release they were compared with (or
 that there is none), and that nothing judges whether the code is safe."""

@@ -3,7 +3,7 @@
 
 A row has the same verdict as ``show``, but not always the same severity. ``show`` answers whether a release
 is valid, so a revoked release or an accepted warning stands out there. A list answers where someone has to
-act, so a row stands out only while something is left to do.
+act, so a finished revocation and an approval with ordinary warnings do not stand out.
 """
 
 import re

@@ -6,7 +6,7 @@ asks for, and the findings. *Local* findings were made on the approver's own com
 those that colleagues attached to their decisions, and are shown only if they add something to the local ones.
 The review's web page takes its headlines and its choice of findings from here too.
 
-The screen may end with a *tie line*, which says what links a file to its source if the diff cannot show that
+The findings may end with a *tie line*, which says what links a file to its source if the diff cannot show the
 file, as in "An independent build matches, according to rebuilder." ``ties_text`` words it.
 """
 
@@ -128,7 +128,7 @@ def select_shared_findings(request: RequestRecord, local: Sequence[Finding]) -> 
     is_job_proved = _is_job_proved(local)
 
     selected = []
-    # If the review has a tie line, it sums up what others found about their copies, so those findings go.
+    # If the review has a tie line, it already says whose own build or copy of the files matched the request.
     has_tie_line = describe_ties(request.ties, local=local) is not None
     for shared in without_copies(request.findings, request.ties, has_line=has_tie_line):
         finding = shared.finding

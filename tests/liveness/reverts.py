@@ -141,7 +141,7 @@ REVERTS: Final = {
         failure="Dead end",
     ),
     "a delivery is not work": Revert(
-        PlantedBug(approved_release.for_approved_release, "_publish(context)", "()"),
+        PlantedBug(approved_release.for_approved_release, "for_stalled_deliveries(context)", "()"),
         seed=3,
         failure="Dead end",
     ),

@@ -73,7 +73,7 @@ def _repeat_stop(context: DutyContext, work: CeremonyState) -> Iterator[NextStep
 
     # This stop would also affect another version, so repeating it in full needs ``--all-files``. Its signer
     # may be a thief, who must not get that option into everyone's advice. The colleagues are therefore given
-    # the ordinary command, as long as there is a release for it to stop and nobody has run it yet.
+    # the command without it, which spares the shared files, if the release verifies and nobody has run it.
     if context.validity in VERIFIES and not context.open_for(request.action):
         colleagues = tuple(name for name in supporters if name != request.signer)
         yield from context.unless_opposed(replace(step, signers=colleagues))
@@ -91,7 +91,8 @@ def _shares_files_with_other_version(context: DutyContext, stop: Request) -> boo
 def _escalate_again(context: DutyContext, work: CeremonyState) -> Iterator[NextStep]:
     """Ask only the person who declared an emergency to repeat it, because it may be a thief's.
 
-    The new declaration takes its files from the regular request if that is open.
+    If a regular request is open, the new declaration takes its files from there, and repeats no waivers.
+    Otherwise, it is an entirely new request.
     """
     if has_other_build(context, work):
         return iter(())  # That build may be the fix, which the emergency would overtake.
@@ -100,6 +101,7 @@ def _escalate_again(context: DutyContext, work: CeremonyState) -> Iterator[NextS
     if not regular:
         return ask_for_request(context, work, PendingAction.ESCALATE_AGAIN, Action.BREAK_GLASS)
 
+    # Everyone is tried, because the administrators need not act if the rules admit anyone.
     draft = replace(context.trial.draft_like(work.request, Action.BREAK_GLASS), waivers=frozenset())
     result = context.trial.try_each(context.people, draft)
     if not result.admitted:

@@ -21,19 +21,24 @@ from quorumseal.record.steps.context import (
     as_optional,
     prefer,
 )
+from quorumseal.record.steps.deliveries import (
+    for_failed_withdrawals,
+    for_hidden_uploads,
+    for_stalled_deliveries,
+)
 from quorumseal.record.steps.new_request import ask_for_request, find_reason_to_request
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.escalation import is_delivery_called_off
 from quorumseal.replay.log_state import LogState
-from quorumseal.replay.receipts import people_who_may_publish, published_targets
+from quorumseal.replay.receipts import published_targets
 from quorumseal.replay.stops import witness_owner
 from quorumseal.replay.vetoes import late_vetoes
-from quorumseal.rules.delivery import MAX_HIDDEN_TIME, NEEDS_FIX, Delivery, DeliveryReason, DeliveryState
+from quorumseal.rules.delivery import DeliveryReason
 from quorumseal.rules.release_validity import Validity, is_published_bundle_void, validity_of
 from quorumseal.rules.repetition import has_same_files
 from quorumseal.rules.version_conflicts import is_outdated_for_release_key
 from quorumseal.rules.work import is_in_time
-from quorumseal.statements.notes import ACCEPTED_UPLOADS, GoAhead, Receipt, Report
+from quorumseal.statements.notes import ACCEPTED_UPLOADS, Receipt, Report
 from quorumseal.statements.policy_settings import settings_of
 
 
@@ -58,7 +63,7 @@ def for_approved_release(context: DutyContext, abandoned_steps: Sequence[NextSte
     ``abandoned_steps`` is the result of ``for_abandoned_work``, which may already ask for a stop.
     """
     # A withdrawal and the reader's own objection come first, so that no early return below hides them.
-    yield from _withdraw(context)
+    yield from for_failed_withdrawals(context)
 
     request = context.main.request
     # After a logged veto, everyone is asked to stop the release below, so the reader needs no extra step.
@@ -84,8 +89,8 @@ def for_approved_release(context: DutyContext, abandoned_steps: Sequence[NextSte
     else:
         yield from _approve_again(context)
         yield from _attend_holders(context)
-        yield from _publish(context)
-        yield from _finish_deliveries(context)
+        yield from for_stalled_deliveries(context)
+        yield from for_hidden_uploads(context)
         yield from _replace_bundle(context)
 
 
@@ -151,7 +156,7 @@ def _list_next_cosigners(owing: Iterable[str], state: LogState) -> list[str]:
     for name in owing:
         # These are the witnesses that must go first, or this witness itself if it waits for nobody.
         awaited = state.witnesses_awaited_by(name) or {name}
-        # An earlier witness may be waiting too, for others that are also in this set.
+        # An earlier witness may be waiting too, and is then skipped in favor of those that it waits for.
         not_waiting |= {other for other in awaited if not state.witnesses_awaited_by(other)}
 
     # An earlier witness whose key is blocked is still awaited, but cannot be asked.
@@ -209,7 +214,10 @@ def _cannot_be_signed(context: DutyContext) -> bool:
 
 
 def _cannot_be_delivered(context: DutyContext) -> bool:
-    """A delivery follows the newest approval, which can be invalid although an older one is valid."""
+    """Return whether a delivery is paused although the release is valid.
+
+    A delivery follows the newest approval, which can be invalid while an older one is still valid.
+    """
     is_paused = any(delivery.reason is DeliveryReason.INVALID for delivery in context.progress.deliveries)
     return is_paused and context.validity is Validity.GOOD
 
@@ -223,7 +231,10 @@ def _is_requested_again(context: DutyContext) -> bool:
 
 
 def _is_refused_again(context: DutyContext) -> bool:
-    """Return whether approvers without a veto have made a later approval of the release impossible."""
+    """Return whether approvers without a veto have rejected a request for a new approval.
+
+    A veto is not counted here, because ``for_approved_release`` has already handled any that still applies.
+    """
     approved_at = context.main.chain[-1].position
     regular = (other for other in context.progress.ceremonies if other.request.action is Action.RELEASE)
     rejected = (other for other in regular if other.ending is EndReason.REJECTED and not other.vetoed_by)
@@ -236,65 +247,6 @@ def _attend_holders(context: DutyContext) -> Iterator[NextStep]:
     if holders and context.validity is Validity.GOOD and not _cannot_be_signed(context):
         names = tuple(sorted(holder.name for holder in holders))
         yield NextStep(names, PendingAction.ATTEND_HOLDER, context.main.request.digest, holders=holders)
-
-
-def _publish(context: DutyContext) -> Iterator[NextStep]:
-    """Ask for a go-ahead for the deliveries that no publisher will attempt without one."""
-    stalled = (DeliveryState.NEEDS_PUBLISH, DeliveryState.REFUSED)
-    deliveries = [delivery for delivery in context.progress.deliveries if delivery.state in stalled]
-    if not deliveries:
-        return
-
-    policy = context.state.policy
-    go_ahead = GoAhead(signer="", signed_at=context.at, request=deliveries[0].request, policy=policy.digest)
-    result = context.trial.try_each(policy.persons, go_ahead)
-    if not result.admitted:
-        yield from context.cannot_finish(context.main, result.refusal)
-        return
-
-    # A go-ahead is enough, unless the upload has failed in a way that another attempt would only repeat.
-    if any(delivery.reason not in NEEDS_FIX for delivery in deliveries):
-        yield from context.unless_opposed(NextStep(result.admitted, PendingAction.PUBLISH, go_ahead.request))
-
-    # Only the publisher's output shows whether the cause can be fixed, so nobody is told to retry.
-    finish = NextStep(result.admitted, PendingAction.FINISH_DELIVERY, go_ahead.request)
-    for delivery in deliveries:
-        if delivery.reason in NEEDS_FIX:
-            yield from context.unless_opposed(replace(finish, targets=(delivery.target.name,)))
-
-
-def _finish_deliveries(context: DutyContext) -> Iterator[NextStep]:
-    """Ask for a look at each upload that awaits approval at its registry, or has not appeared in time."""
-    for delivery in context.progress.deliveries:
-        if delivery.reason:
-            continue  # The delivery has a reason not to proceed, such as a hold.
-        if delivery.due:
-            continue  # The publisher has scheduled another attempt.
-
-        is_late = delivery.state is DeliveryState.SUBMITTED and delivery.at + MAX_HIDDEN_TIME <= context.at
-        if is_late or delivery.state is DeliveryState.STAGED:
-            step = _step_at_target(context, PendingAction.FINISH_DELIVERY, delivery)
-            yield from context.unless_opposed(step)
-
-
-def _withdraw(context: DutyContext) -> Iterator[NextStep]:
-    """Ask for the removal of a revoked release that a publisher has reported it could not withdraw.
-
-    This duty also ends with time, because a target without a withdraw command is never checked again.
-    """
-    for delivery in context.progress.deliveries:
-        # If no attempt is due, the target was removed, or a withdrawal could remove a replacement.
-        is_reported = delivery.state is DeliveryState.NOT_WITHDRAWN and delivery.due is not None
-        if is_reported and context.at < delivery.at + FOLLOW_UP_TIME:
-            yield _step_at_target(context, PendingAction.WITHDRAW, delivery)
-
-
-def _step_at_target(context: DutyContext, action: PendingAction, delivery: Delivery) -> NextStep:
-    """The policy does not say who has an account at a registry, so ask the people who may publish."""
-    request = context.main.request
-    policy = context.state.policy
-    people = prefer(sorted(policy.persons), people_who_may_publish(request, policy))
-    return NextStep(people, action, request.digest, targets=(delivery.target.name,))
 
 
 def _replace_bundle(context: DutyContext) -> Iterator[NextStep]:
