@@ -21,6 +21,15 @@ def rotate_key(org: InMemoryOrg, name: str, **changes: Any) -> None:
     org.change(signers=signers, **changes)
 
 
+def rename_member(org: InMemoryOrg, name: str) -> None:
+    """List a member's signing keys under the name ``NAME-2``."""
+    signers = tuple(
+        replace(member, name=f"{name}-2") if member.name == name else member
+        for member in org.state.policy.signers
+    )
+    org.change(signers=signers)
+
+
 def remove_member(org: InMemoryOrg, name: str, **changes: Any) -> None:
     org.change(signers=tuple(member for member in org.state.policy.signers if member.name != name), **changes)
 

@@ -3,12 +3,14 @@
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rules.job_resumption import first_requested_at, is_resumable
 from quorumseal.rules.repetition import choose_repeated
 from quorumseal.rules.work import is_from_job
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.rules.staff_changes import rotate_key
 
@@ -29,6 +31,15 @@ def test_a_job_is_not_resumed_after_its_machine_gets_a_new_key(org: InMemoryOrg)
     assert can_resume(org, request)
 
     rotate_key(org, "ci")
+    assert not can_resume(org, request)
+
+
+def test_a_job_is_not_resumed_after_the_key_of_its_machine_becomes_hybrid(org: InMemoryOrg) -> None:
+    request = org.submit_request("ci", on_behalf_of="rita")
+    *people, machine = org.state.policy.signers
+
+    org.change(signers=(*people, replace(machine, keys=(key("ci/hybrid"),))))
+
     assert not can_resume(org, request)
 
 

@@ -12,10 +12,10 @@ from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rules.job_resumption import find_predecessors, first_requested_at, list_resumable
 from quorumseal.statements.notes import Extension, RequestNotes
 from tests.harness.agents import code_of
-from tests.harness.documents import DAY, rejection, subject
-from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
+from tests.harness.documents import DAY, MINUTE, rejection, signer, subject
+from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg, witnessed_log
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.rules.staff_changes import rotate_key
+from tests.rules.staff_changes import rename_member, rotate_key
 
 
 @pytest.fixture
@@ -41,7 +41,8 @@ def predecessors(org: InMemoryOrg, request: Request) -> list[Request]:
 def test_a_job_is_resumed_across_several_policy_changes_and_an_extension(org: InMemoryOrg) -> None:
     first = interrupt_job(org)
     second = org.resume(first)
-    org.declare(Extension, "rita", request=second.digest, deadline=org.now + 4 * DAY)
+    extended = org.now + 4 * DAY
+    org.declare(Extension, "rita", request=second.digest, deadline=extended)
     org.change()
     assert resumable(org) == [second]
 
@@ -51,6 +52,45 @@ def test_a_job_is_resumed_across_several_policy_changes_and_an_extension(org: In
     assert resumable(org) == []
     assert predecessors(org, third) == [first, second]
     assert first_requested_at(ceremonies[-1], ceremonies) == first.signed_at
+    assert third.signed_at == org.now
+    assert ceremonies[-1].deadline == extended
+
+
+def test_a_token_is_checked_at_the_time_of_the_first_request_and_not_of_its_approvals(
+    org: InMemoryOrg,
+) -> None:
+    first = org.submit_request("ci", on_behalf_of="rita")
+    org.wait(30 * MINUTE)
+    org.approve(first, "alice")
+    org.change()
+
+    org.resume(first)
+
+    ceremonies = ceremonies_of(org.store, "widget", "1.0")
+    assert first_requested_at(ceremonies[-1], ceremonies) == first.signed_at
+
+
+def test_a_job_is_resumed_for_a_person_who_also_has_a_passkey(org: InMemoryOrg) -> None:
+    request = org.submit_request("ci", on_behalf_of="bob")
+    org.change()
+
+    assert resumable(org) == [request]
+
+
+@pytest.mark.parametrize(
+    ("machine", "person", "action"),
+    [("nightly", "rita", "release"), ("ci", "bob", "release"), ("ci", "rita", "break-glass")],
+    ids=["machine", "person", "action"],
+)
+def test_a_request_with_another_requester_or_action_does_not_use_up_the_token(
+    org: InMemoryOrg, machine: str, person: str, action: str
+) -> None:
+    first = interrupt_job(org, signers=(*POLICY.signers, signer("nightly", "managers", machine=True)))
+    resumed = org.resume(first)
+
+    org.submit_request(machine, action, on_behalf_of=person)
+
+    assert predecessors(org, resumed) == [first]
 
 
 @pytest.mark.parametrize(
@@ -94,6 +134,16 @@ def test_a_token_cannot_be_used_again_after_its_resumption_was_canceled(org: InM
     assert predecessors(org, org.resume(request)) == []
 
 
+def test_each_cancellation_uses_up_the_tokens_before_it(org: InMemoryOrg) -> None:
+    org.cancel(org.submit_request("bob"), "bob")
+    request = interrupt_job(org)
+    assert resumable(org) == [request]
+
+    org.cancel(org.submit_request("bob"), "bob")
+
+    assert resumable(org) == []
+
+
 def test_a_cancellation_of_another_request_for_the_version_uses_up_the_token(org: InMemoryOrg) -> None:
     resumed = org.resume(interrupt_job(org))
     org.cancel(org.submit_request("bob"), "bob")
@@ -115,6 +165,9 @@ def test_a_coordinator_cannot_use_one_token_for_two_copies_of_a_request(org: InM
 
     assert predecessors(org, first) == []
     assert predecessors(org, second) == []
+
+    org.change()
+    assert predecessors(org, first) == []
 
 
 @pytest.mark.parametrize("by", ["bob", "carol", "rita"], ids=["rejection", "veto", "cancellation"])
@@ -145,10 +198,11 @@ def test_holds_emergencies_and_the_requests_of_people_are_not_resumed(org: InMem
     [
         lambda org: org.block("rita", "alice bob"),
         lambda org: rotate_key(org, "rita"),
+        lambda org: rename_member(org, "rita"),
         lambda org: org.cancel(org.submit_request("bob"), "bob"),
         lambda org: org.wait(3 * DAY),
     ],
-    ids=["blocked key", "replaced key", "later cancellation", "deadline"],
+    ids=["blocked key", "replaced key", "key under another name", "later cancellation", "deadline"],
 )
 def test_a_job_is_not_resumed_after_a_key_change_a_cancellation_or_its_deadline(
     org: InMemoryOrg, event: Callable[[InMemoryOrg], object]

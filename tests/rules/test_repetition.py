@@ -6,6 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rules.repetition import choose_repeated
@@ -16,7 +17,8 @@ from tests.harness.agents import code_of
 from tests.harness.documents import DAY, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.key_shares import with_threshold_keys
-from tests.rules.staff_changes import RELEASE_KEYS, org_with_outdated_release, rotate_key
+from tests.rules.delivery_helpers import release_again
+from tests.rules.staff_changes import RELEASE_KEYS, org_with_outdated_release, rename_member, rotate_key
 
 OTHER_FILES = (subject(content=b"other"),)
 
@@ -40,6 +42,15 @@ def test_an_author_repeats_their_newest_request_whatever_others_have_planted() -
     assert repeated_by(org, "rita") == newest
 
 
+def test_an_author_repeats_the_later_of_two_requests_with_the_same_date() -> None:
+    org = InMemoryOrg()
+    first = org.submit_request()
+    org.change()
+    second = org.submit_request(artifacts=OTHER_FILES, signed_at=first.signed_at)
+
+    assert repeated_by(org, "rita") == second
+
+
 def test_only_the_author_repeats_an_approved_release() -> None:
     org = InMemoryOrg()
     release = org.approve(org.submit_request("bob"))
@@ -56,10 +67,39 @@ def test_escalating_a_request_makes_nobody_its_author() -> None:
     assert refusal_for(org, "alice") == "request.not_repeatable author"
 
 
+def test_asking_for_a_hold_makes_nobody_the_author_of_the_files() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.submit_request("bob", "hold")
+
+    assert refusal_for(org, "bob") == "request.not_repeatable author"
+
+
 def test_files_that_lost_to_an_approved_release_are_not_repeated() -> None:
     org = InMemoryOrg()
     org.submit_request("bob", artifacts=OTHER_FILES)
     org.release()
+
+    assert refusal_for(org, "bob") == "request.not_repeatable author"
+
+
+def test_files_that_were_requested_during_the_veto_window_of_an_emergency_lose_to_it() -> None:
+    org = InMemoryOrg()
+    org.approve(org.submit_request(action="break-glass"))
+    org.submit_request("bob", artifacts=OTHER_FILES)
+
+    org.wait(org.settings.veto_window)
+
+    assert refusal_for(org, "bob") == "request.not_repeatable author"
+
+
+def test_files_that_lost_to_the_new_approval_of_a_revoked_version_are_not_repeated() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.release(action="revoke")
+    org.force_request("bob", artifacts=OTHER_FILES)
+
+    release_again(org)
 
     assert refusal_for(org, "bob") == "request.not_repeatable author"
 
@@ -69,6 +109,7 @@ def test_files_that_lost_to_an_approved_release_are_not_repeated() -> None:
     [
         pytest.param(lambda org, _: org.block("rita", "alice bob"), "key", id="block"),
         pytest.param(lambda org, _: rotate_key(org, "rita"), "key", id="new key"),
+        pytest.param(lambda org, _: rename_member(org, "rita"), "key", id="key under another name"),
         pytest.param(lambda org, _: org.veto(), "objection", id="veto"),
         pytest.param(lambda org, request: org.cancel(request, "rita"), "objection", id="cancellation"),
         pytest.param(lambda org, request: org.reject(request, "bob"), "objection", id="rejection"),
@@ -93,6 +134,37 @@ def test_a_canceled_copy_does_not_keep_the_author_from_repeating() -> None:
     assert repeated_by(org, "rita") == request
 
 
+def test_a_rejection_of_other_files_does_not_keep_the_author_from_repeating() -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+    org.reject(org.submit_request("dan", artifacts=OTHER_FILES), "bob")
+
+    assert repeated_by(org, "rita") == request
+
+
+def test_a_veto_of_an_emergency_keeps_only_that_emergency_from_being_repeated() -> None:
+    org = InMemoryOrg()
+    regular = org.submit_request()
+    org.submit_request("bob", "break-glass")
+
+    org.veto(action=Action.BREAK_GLASS)
+
+    assert repeated_by(org, "rita") == regular
+    assert refusal_for(org, "bob") == "request.not_repeatable objection"
+
+
+def test_a_fix_that_follows_a_veto_is_repeated_but_the_vetoed_files_are_not() -> None:
+    org = InMemoryOrg()
+    org.submit_request()
+    org.veto()
+
+    org.submit_request()
+    fix = org.submit_request("bob", artifacts=OTHER_FILES)
+
+    assert refusal_for(org, "rita") == "request.not_repeatable objection"
+    assert repeated_by(org, "bob") == fix
+
+
 def test_a_quorum_settles_an_earlier_rejection_but_not_a_later_veto() -> None:
     org = InMemoryOrg()
     release = org.approve(org.reject(org.submit_request(), "bob"))
@@ -100,6 +172,40 @@ def test_a_quorum_settles_an_earlier_rejection_but_not_a_later_veto() -> None:
 
     org.force("note", org.signed_veto().to_json())
     assert refusal_for(org, "rita") == "request.not_repeatable objection"
+
+
+def test_a_late_veto_is_settled_by_a_new_approval_but_not_by_a_hold() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.force("note", org.signed_veto().to_json())
+    again = org.submit_request()
+
+    org.release(action="hold")
+    assert refusal_for(org, "rita") == "request.not_repeatable objection"
+
+    org.approve(again)
+    assert repeated_by(org, "rita") == again
+
+
+def test_a_ratification_settles_a_rejection_that_followed_the_emergency() -> None:
+    org = InMemoryOrg()
+    org.release(action="break-glass")
+    regular = org.reject(org.submit_request(), "bob")
+    assert refusal_for(org, "rita") == "request.not_repeatable objection"
+
+    org.approve(regular)
+    assert repeated_by(org, "rita") == regular
+
+
+def test_an_emergency_settles_an_ordinary_rejection_only_when_its_veto_window_ends() -> None:
+    org = InMemoryOrg()
+    regular = org.submit_request()
+    org.approve(org.submit_request("dan", "break-glass"))
+    org.reject(regular, "bob")
+    assert refusal_for(org, "rita") == "request.not_repeatable objection"
+
+    org.wait(org.settings.veto_window)
+    assert repeated_by(org, "rita") == regular
 
 
 def test_a_request_with_unreadable_notes_is_not_repeated() -> None:
