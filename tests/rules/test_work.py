@@ -10,7 +10,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.replay.snapshots import read_snapshot, write_snapshot
 from quorumseal.rules.work import list_interrupted_work
 from quorumseal.statements.notes import RequestNotes
-from tests.harness.documents import DAY, MINUTE, rejection, revoked_keys, sign, subject
+from tests.harness.documents import DAY, MINUTE, rejection, revoked_keys, sign, signer, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
@@ -19,6 +19,7 @@ from tests.rules.staff_changes import remove_member, rotate_key
 
 PAUSED = "paused stop-requested"
 NOT_PAUSED = "needs-publish policy-changed"
+README = subject("README", b"text")
 Event = Callable[[InMemoryOrg], object]
 
 
@@ -97,6 +98,47 @@ def test_a_pause_ends_with_its_work(event: Event) -> None:
     assert status(org, release) == NOT_PAUSED
 
 
+def test_replacing_a_key_whose_block_ended_a_request_does_not_revive_its_work() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.submit_request("dan", "hold")
+
+    block_and_replace_key(org)
+
+    assert interrupted(org) == []
+
+
+def test_a_stop_outlives_the_removal_of_everyone_but_its_requester() -> None:
+    org = InMemoryOrg()
+    org.release()
+    hold = org.submit_request("dan", "hold")
+
+    org.change(signers=(signer("dan dan/spare", "security"),), notes=None)
+
+    assert interrupted(org) == [hold]
+
+
+def test_a_request_that_is_still_open_is_not_interrupted_work() -> None:
+    org = InMemoryOrg()
+    request = org.submit_request("bob")
+    org.change()
+    assert interrupted(org) == [request]
+
+    org.submit_request("bob")
+
+    assert interrupted(org) == []
+
+
+def test_a_job_for_one_person_does_not_replace_the_work_of_a_job_for_another() -> None:
+    org = InMemoryOrg()
+    request = org.submit_request("ci", on_behalf_of="rita")
+    org.change()
+
+    org.cancel(org.submit_request("ci", on_behalf_of="bob"), "bob")
+
+    assert interrupted(org) == [request]
+
+
 def test_replacing_a_key_that_a_recovery_blocked_does_not_revive_its_work() -> None:
     org = InMemoryOrg()
     interrupt_stop(org)
@@ -160,6 +202,25 @@ def test_an_interrupted_stop_pauses_only_releases_with_its_version_or_files() ->
     assert status(org, other_files) == NOT_PAUSED
 
 
+def test_a_stop_pauses_another_version_that_shares_only_one_of_its_files() -> None:
+    org = publishing_org()
+    other_version = org.release("1.1", artifacts=(subject(),))
+    org.release(artifacts=(README, subject()))
+
+    org.submit_request("dan", "hold", artifacts=(README, subject()))
+
+    assert status(org, other_version) == PAUSED
+
+
+def test_a_stop_that_names_no_files_pauses_its_version() -> None:
+    org = publishing_org()
+    release = org.release()
+
+    org.submit_request("dan", "hold", artifacts=())
+
+    assert status(org, release) == PAUSED
+
+
 def test_a_hold_with_a_distant_deadline_pauses_no_longer_than_the_hold_would_last() -> None:
     org = publishing_org()
     release = org.release()
@@ -181,6 +242,28 @@ def test_a_hold_achieves_an_interrupted_hold_but_not_an_interrupted_revocation()
     assert interrupted(org) == [revocation]
 
     org.release(action="revoke")
+    assert interrupted(org) == []
+
+
+def test_revoking_one_file_does_not_achieve_an_interrupted_revocation_of_two() -> None:
+    org = InMemoryOrg()
+    org.release(artifacts=(README, subject()))
+    revocation = org.submit_request("dan", "revoke", artifacts=(README, subject()))
+    org.change()
+
+    org.release(action="revoke", artifacts=(README,))
+
+    assert interrupted(org) == [revocation]
+
+
+def test_an_emergency_achieves_another_that_was_declared_during_its_veto_window() -> None:
+    org = InMemoryOrg()
+    org.approve(org.submit_request(action="break-glass"))
+    second = org.submit_request("bob", "break-glass")
+
+    org.wait(org.settings.veto_window)
+
+    assert org.ceremony_state_of(second).ending == "superseded"
     assert interrupted(org) == []
 
 
