@@ -276,8 +276,13 @@ def test_a_withdrawal_does_not_wait_for_witnesses_to_cosign_the_policy() -> None
 
 @pytest.mark.parametrize(
     "earlier",
-    [SITE, replace(INDEX, publisher=None), replace(INDEX, files=("*",)), replace(INDEX, location="pypi:old")],
-    ids=["missing", "without a publisher", "with other files", "at another location"],
+    [
+        pytest.param(SITE, id="missing"),
+        pytest.param(replace(INDEX, publisher=None), id="without a publisher"),
+        pytest.param(replace(INDEX, files=("*",)), id="with other files"),
+        pytest.param(replace(INDEX, location="pypi:old"), id="at another location"),
+        pytest.param(replace(INDEX, name="old"), id="with another name"),
+    ],
 )
 def test_a_target_that_the_approvers_did_not_see_needs_a_new_request(earlier: Target) -> None:
     org = InMemoryOrg(signers=SIGNERS, notes=notes_with(earlier))
@@ -298,7 +303,10 @@ def test_a_new_request_for_a_new_target_repeats_no_delivery() -> None:
     assert [delivery.state for delivery in found] == ["delivered", "pending"]
 
 
-@pytest.mark.parametrize("added", [replace(SITE, files=("*.whl",)), replace(SITE, publisher=None)])
+@pytest.mark.parametrize(
+    "added",
+    [replace(SITE, files=("*.whl",)), replace(SITE, files=("*", "*.whl")), replace(SITE, publisher=None)],
+)
 def test_a_target_that_the_files_cannot_reach_allows_no_new_request(added: Target) -> None:
     org = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX))
     org.release()

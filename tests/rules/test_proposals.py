@@ -179,6 +179,7 @@ def test_merging_proposals_keeps_valid_signatures_and_drops_invalid_ones() -> No
     assert merge_proposals(kept, org.propose("bob"), org.state) == org.propose("alice bob")
     assert reread(kept) == kept
     assert answer(reread, replace(kept, policy_signatures=false * 2)) == MALFORMED
+    assert answer(reread, replace(kept, root_signatures=false * 2)) == MALFORMED
 
 
 def test_a_blocked_key_still_counts_toward_the_administrator_quorum() -> None:

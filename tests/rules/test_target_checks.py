@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.target_checks import check_target_files
+from quorumseal.rules.target_checks import check_target_files, is_approved_for
 from quorumseal.statements.notes import Extension, RequestNotes, Unreadable
 from quorumseal.statements.policy_settings import Target, has_readable_settings, published_images, targets_in
 from tests.harness.documents import DAY, MINUTE, subject
@@ -102,6 +102,7 @@ def test_two_targets_cannot_have_the_same_name() -> None:
     [
         ("1.0", "widget-1.0-py3.whl widget-1.0.tar.gz notes.txt", OK),
         ("1.0", "widget-1.0.tar.gz", "request.target_files"),
+        ("1.0", "widget-1.0-py3.whl", "request.target_files"),
         ("1.0", "widget-1.0-a/b.whl widget-1.0.tar.gz", "request.target_files"),
         ("1.0-rc.1", "widget-1.0rc1-py3.whl widget-1.0rc1.tar.gz", "request.target_files"),
     ],
@@ -176,6 +177,16 @@ def test_an_image_target_needs_an_image_from_staging_and_a_pattern_matches_no_im
         OK,
     ]
     assert replace(PYPI, files=("*",)).matches(org.draft(artifacts=(staged,))) == {"*": ()}
+
+
+def test_an_approval_does_not_cover_a_target_that_now_takes_another_image_of_the_release() -> None:
+    target = replace(PYPI, files=(), staging="ci.example/widget", location="oci:acme.example/widget")
+    images = (replace(subject(name), uri=f"oci://ci.example/{name}:1") for name in ("debug", "widget"))
+    org = InMemoryOrg(**with_targets(target))
+    release = org.ceremony_state_of(org.release(artifacts=tuple(images)))
+
+    assert is_approved_for(release, target)
+    assert not is_approved_for(release, replace(target, staging="ci.example/debug"))
 
 
 def test_a_staged_image_is_published_at_each_location_with_the_version_as_its_tag() -> None:

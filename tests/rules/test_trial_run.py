@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A trial run gives the answers of the admission rules, without signing anything."""
 
+import pytest
+
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
 from quorumseal.rules.trial_run import TrialRun
+from tests.harness.documents import DAY, signer
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
 from tests.rules.staff_changes import remove_member
@@ -33,6 +36,15 @@ def test_a_draft_names_the_active_policy_and_lists_the_vetoes() -> None:
     assert trial.try_each(["rita"], trial.draft_like(earlier, Action.RELEASE)).admitted == ("rita",)
 
 
+def test_a_hold_can_be_drafted_for_a_release_that_is_older_than_a_hold_lasts() -> None:
+    org = InMemoryOrg()
+    release = org.release()
+    org.wait(7 * DAY)
+    trial = TrialRun(org.state, org.store, at=org.now)
+
+    assert trial.try_each(["rita"], trial.draft_like(release, Action.HOLD)).admitted == ("rita",)
+
+
 def test_the_refusal_that_applies_to_everyone_is_reported() -> None:
     org = InMemoryOrg()
     release = org.release()
@@ -43,3 +55,31 @@ def test_the_refusal_that_applies_to_everyone_is_reported() -> None:
 
     assert result.refusal is not None
     assert result.refusal.code == "request.already_approved"
+
+
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [
+        ("bob", "key.blocked"),
+        ("bob intern", "request.not_allowed"),
+        ("intern carol", "request.unreachable"),
+        ("carol guest", "request.unreachable"),
+    ],
+)
+def test_the_least_personal_refusal_is_reported_whoever_is_tried_first(names: str, expected: str) -> None:
+    org = InMemoryOrg(
+        signers=(
+            signer("alice", "engineering"),
+            signer("bob bob/phone", "engineering"),  # His key is blocked, and a passkey cannot request.
+            signer("intern", "visitors"),
+            signer("carol", "security"),  # Nobody else could approve her request for security.
+            signer("guest", "visitors"),
+        )
+    )
+    org.block("bob", "bob", keys=frozenset({key("bob").id}))
+    trial = TrialRun(org.state, org.store, at=org.now)
+
+    result = trial.try_each(names.split(), org.draft())
+
+    assert result.refusal is not None
+    assert result.refusal.code == expected
