@@ -182,6 +182,11 @@ def test_merging_proposals_keeps_valid_signatures_and_drops_invalid_ones() -> No
     assert answer(reread, replace(kept, root_signatures=false * 2)) == MALFORMED
 
 
+def test_a_proposal_that_nobody_has_signed_yet_can_be_read() -> None:
+    unsigned = InMemoryOrg().propose("")
+    assert reread(unsigned) == unsigned
+
+
 def test_a_blocked_key_still_counts_toward_the_administrator_quorum() -> None:
     org = InMemoryOrg()
     proposal = org.propose("alice carol")
