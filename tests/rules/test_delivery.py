@@ -8,6 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.delivery import (
+    MAX_COMMAND_TIME,
     REASONS,
     DeliveryReason,
     deliveries_of,
@@ -128,6 +129,19 @@ def test_a_future_dated_passkey_approval_can_enable_delivery_within_30_days() ->
     request = release_with_future_approval(org, "bob/phone", "engineering", 20 * DAY)
     org.wait(20 * DAY)
     assert status(org, request) == "pending due"
+
+
+@pytest.mark.parametrize(("ahead", "expected"), [(MINUTE, "pending due"), (HOUR, WINDOW_CLOSED)])
+def test_approvals_from_fast_clocks_allow_delivery_only_if_the_difference_is_small(
+    ahead: timedelta, expected: str
+) -> None:
+    org = publishing_org()
+    request = org.submit_request()
+    for name, role in ("alice", "engineering"), ("carol", "security"):
+        org.force("statement", approval(name, request, org.now + ahead, role).to_json(), request)
+    org.force("commit", None, request)
+    org.cosign_checkpoint()
+    assert status(org, request) == expected
 
 
 def test_a_rejection_does_not_extend_the_window() -> None:
@@ -366,6 +380,24 @@ def test_an_attempt_without_a_result_counts_as_a_failure() -> None:
         assert status(org, request) == expected
 
 
+def test_a_command_that_uses_all_of_its_time_is_not_started_again_while_it_reports_its_result() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started")
+    org.wait(MAX_COMMAND_TIME + MINUTE)
+    assert status(org, request) == "delivering"
+
+
+def test_failed_downloads_use_up_the_attempts_and_a_surplus_failure_allows_no_more() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "failed failed")
+    assert status(org, request) == "failed"
+    for _ in range(2):
+        report(org, request, "failed")
+        assert status(org, request) == "needs-publish attempts"
+
+
 def test_a_refused_release_is_tried_again_only_after_publish() -> None:
     org = publishing_org()
     request = org.release()
@@ -385,6 +417,7 @@ def test_a_refused_release_is_tried_again_only_after_publish() -> None:
         ("started failed started refused", "withdrawing due"),
         ("started started refused", "withdrawing due"),
         ("started delivered", "withdrawing due"),
+        ("delivered", "withdrawing due"),
     ],
 )
 def test_a_withdrawal_is_always_due_but_is_awaited_only_after_a_possible_upload(
@@ -395,6 +428,53 @@ def test_a_withdrawal_is_always_due_but_is_awaited_only_after_a_possible_upload(
     report(org, request, outcomes)
     org.release(action="revoke")
     assert status(org, request) == expected
+
+
+def test_a_revoked_release_is_listed_once_for_a_target_that_has_it() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release(action="revoke")
+    found = deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)
+    assert [delivery.target.name for delivery in found] == ["index", "site"]
+
+
+@pytest.mark.parametrize(
+    ("files", "expected"), [(("*.tar.gz", "*.whl"), "skipped revoked due"), (("*.whl",), "skipped revoked")]
+)
+def test_a_precautionary_withdrawal_is_due_only_if_the_target_takes_one_of_the_files(
+    files: tuple[str, ...], expected: str
+) -> None:
+    org = publishing_org(files=files)
+    request = org.approve(org.force_request())
+    org.release(action="revoke")
+    assert status(org, request) == expected
+
+
+def test_an_upload_that_ends_after_the_revocation_is_not_mistaken_for_a_failed_withdrawal() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started")
+    org.release(action="revoke")
+    report(org, request, "delivered")
+    assert status(org, request) == "withdrawing due"
+    report(org, request, "not-withdrawn")
+    assert status(org, request) == "not-withdrawn due"
+
+
+def test_a_publisher_whose_clock_moved_backward_waits_for_the_date_of_its_last_receipt() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started")
+    org.wait(10 * MINUTE)
+    report(org, request, "delivered")
+    delivered_at = org.now
+    org.release(action="revoke")
+
+    org.now = delivered_at - MINUTE
+    assert status(org, request) == "withdrawing"
+    org.now = delivered_at
+    assert status(org, request) == "withdrawing due"
 
 
 def test_a_revoked_release_without_receipts_is_withdrawn_only_from_the_targets_of_its_policy() -> None:
@@ -549,6 +629,30 @@ def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_nume
     assert latest(request)
 
 
+def test_a_withdrawn_version_counts_as_higher_only_after_it_has_been_delivered_again() -> None:
+    org = publishing_org()
+    backport = org.release("0.9")
+    withdrawn = org.release()
+    report(org, withdrawn, "started delivered")
+    org.release(action="revoke")
+    report(org, withdrawn, "withdrawn")
+
+    again = release_again(org)
+    assert is_latest(backport, INDEX, org.state, org.store, at=org.now)
+    report(org, again, "started delivered")
+    assert not is_latest(backport, INDEX, org.state, org.store, at=org.now)
+
+
+def test_the_files_of_an_emergency_are_a_fallback_for_latest_until_the_emergency_expires() -> None:
+    org = publishing_org(break_glass=True)
+    target = replace(INDEX, break_glass=True)
+    emergency = org.release(action="break-glass")
+    report(org, emergency, "started delivered")
+    assert find_fallback(target, org.state, org.store, at=org.now) == org.ceremony_state_of(emergency)
+    org.wait(4 * DAY)
+    assert find_fallback(target, org.state, org.store, at=org.now) is None
+
+
 def test_the_fallback_for_latest_is_the_highest_version_that_is_delivered_and_valid() -> None:
     org = publishing_org()
     assert find_fallback(INDEX, org.state, org.store, at=org.now) is None
@@ -680,6 +784,12 @@ def test_a_delivered_release_counts_as_revoked_from_its_revocation_until_its_wit
     assert not delivery(org, request).is_revoked
 
 
+def test_an_emergency_is_predicted_to_skip_a_target_for_which_it_lacks_a_file() -> None:
+    org = publishing_org(break_glass=True, files=("*.tar.gz", "*.whl"))
+    predicted = predict_emergency(org.draft(action="break-glass"), org.state)
+    assert predicted[org.settings.targets_of("widget")[0]] is DeliveryReason.NO_FILES
+
+
 def test_an_emergency_is_predicted_to_wait_if_the_machine_witness_is_blocked() -> None:
     org = InMemoryOrg(**with_targets(break_glass=True), log=witnessed_log("alice pub"))
     draft = org.draft(action="break-glass")
@@ -711,6 +821,20 @@ def test_a_submitted_release_is_uploaded_again_only_after_a_recent_go_ahead() ->
     publish(org, request)
     org.release(action="hold")
     assert status(org, request) == "submitted held"
+
+
+def test_a_ratification_does_not_repeat_an_upload_that_the_registry_has_yet_to_serve() -> None:
+    org = publishing_org(break_glass=True)
+    report(org, org.release(action="break-glass"), "started submitted")
+    assert status(org, org.release()) == "submitted"
+
+
+def test_a_forgotten_staged_upload_is_shown_as_too_old_to_complete() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started staged")
+    org.wait(31 * DAY)
+    assert status(org, request) == "staged too-old"
 
 
 @pytest.mark.parametrize(

@@ -363,6 +363,8 @@ def test_the_expiry_of_the_regular_request_does_not_end_the_emergency() -> None:
         (INDEX, {}, "alice pub", DeliveryReason.BREAK_GLASS),
         (replace(TARGET, manual=True), {}, "alice pub", DeliveryReason.MANUAL),
         (TARGET, {"veto_window": 2 * HOUR}, "alice pub", DeliveryReason.WINDOW),
+        (TARGET, {"veto_window": 3 * HOUR}, "alice pub", DeliveryReason.WINDOW),
+        (TARGET, {"demo": True}, "alice pub", DeliveryReason.DEMO),
     ],
 )
 def test_the_prediction_for_an_emergency_is_what_happens_while_all_laptops_are_closed(
