@@ -6,9 +6,10 @@ import pytest
 from quorumseal.record.next_steps import NextStep, PendingAction
 from quorumseal.record.unfinished import find_unfinished_versions
 from quorumseal.rules.delivery import DeliveryState
+from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from tests.harness.documents import DAY, HOUR
 from tests.harness.findings import org_with_findings
-from tests.rules.delivery_helpers import publish, report, with_targets
+from tests.rules.delivery_helpers import publish, report, status, with_targets
 
 
 def test_a_record_lists_deliveries_to_registries_only_after_the_release_is_approved() -> None:
@@ -93,6 +94,19 @@ def test_a_withdrawal_by_hand_is_a_duty_until_it_is_noticed_or_a_week_has_passed
     else:
         org.wait(7 * DAY)
     assert org.record().next_steps == ()
+
+
+def test_nobody_is_told_to_retry_a_failure_that_a_retry_cannot_fix() -> None:
+    org = org_with_findings(**with_targets())
+    request = org.release()
+    report(org, request, "started")
+    org.declare(
+        Receipt, "pub", request=request.digest, target="index", outcome=DeliveryOutcome.FAILED, final=True
+    )
+
+    assert status(org, request) == "needs-publish final-failure"
+    (step,) = org.record().next_steps
+    assert (step.action, step.targets) == (PendingAction.FINISH_DELIVERY, ("index",))
 
 
 def test_a_refused_delivery_stays_a_duty_after_a_later_version_until_it_is_revoked() -> None:

@@ -11,6 +11,7 @@ from quorumseal.rules.delivery import (
     MAX_COMMAND_TIME,
     REASONS,
     DeliveryReason,
+    DeliveryState,
     deliveries_of,
     find_fallback,
     is_latest,
@@ -81,6 +82,9 @@ def test_only_approved_releases_of_products_with_a_publisher_have_deliveries() -
 
 def test_every_reason_has_a_state_and_an_explanation() -> None:
     assert list(REASONS) == list(DeliveryReason)
+    for state, explanation in REASONS.values():
+        assert isinstance(state, DeliveryState)
+        assert explanation
 
 
 def test_an_approval_or_a_publish_command_allows_delivery_for_two_hours() -> None:
