@@ -13,10 +13,11 @@ from quorumseal.rules.version_conflicts import is_outdated_for_release_key
 from quorumseal.statements.policy_settings import SourceRepository
 from quorumseal.threshold.acceptance import check_accepted
 from tests.harness.agents import code_of
-from tests.harness.documents import DAY, subject
-from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.documents import DAY, need, subject
+from tests.harness.in_memory_org import QUORUM, InMemoryOrg
 from tests.harness.key_shares import with_threshold_keys
-from tests.rules.staff_changes import RELEASE_KEYS, org_with_outdated_release, rotate_key
+from tests.rules.staff_changes import RELEASE_KEYS, change_rule, org_with_outdated_release, rotate_key
+from tests.rules.submission_helpers import force_approvals
 
 OTHER_FILES = (subject(content=b"other"),)
 
@@ -154,9 +155,31 @@ def test_other_terms_allow_a_new_approval_only_for_a_threshold_key(
     assert code_of(org.submit_request) == refusal
 
 
+def test_a_release_is_approved_again_for_a_threshold_key_if_its_sbom_has_lost_its_exemption() -> None:
+    org = InMemoryOrg(**with_threshold_keys(widget="bob dan"))
+    change_rule(org, "release", quorum=(need("engineering", 1, "sbom"), need("security")))
+    files = (subject("widget.cdx.json", b"{}"), subject())
+    org.approve(org.submit_request(artifacts=files), checks="sbom")
+    org.cosign_checkpoint()
+    assert code_of(lambda: org.submit_request(artifacts=files)) == "request.already_approved"
+
+    change_rule(org, "release", quorum=QUORUM)
+    assert code_of(lambda: org.submit_request(artifacts=files)) is None
+
+
 def test_unreadable_terms_do_not_make_a_release_outdated() -> None:
     org = InMemoryOrg(**with_threshold_keys(widget="bob dan"))
     release = org.release()
     org.change_by_newer_version()
 
     assert not is_outdated_for_release_key(org.ceremony_state_of(release), org.state.policy)
+
+
+def test_a_release_whose_own_terms_are_unreadable_is_not_outdated() -> None:
+    org = InMemoryOrg(**with_threshold_keys(widget="bob dan"))
+    readable = org.state.policy
+    org.change_by_newer_version()
+    release = force_approvals(org, org.force_request())
+    org.force("commit", None, release)
+
+    assert not is_outdated_for_release_key(org.ceremony_state_of(release), readable)

@@ -45,6 +45,7 @@ def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
         ("release hold revoke", "release 1.0 same", "release.revoked"),
         ("release hold", "hold 1.0 same", OK),
         ("release hold hold", "hold 1.0 same", "request.repeated hold"),
+        ("release hold hold", "revoke 1.0 same", OK),
         ("release", "revoke 1.0 other", "request.mismatch files"),
         ("release", "revoke 2.0 same", "release.unknown"),
     ],
@@ -71,6 +72,46 @@ def test_a_lifted_revocation_does_not_count_toward_the_limit_on_holds() -> None:
     org.wait(MINUTE)
 
     assert asks(org, "rita", "hold") == OK
+
+
+def test_one_member_cannot_use_up_the_holds_of_another() -> None:
+    org = InMemoryOrg()
+    org.release()
+    for _ in range(2):
+        org.release(action="hold")
+
+    assert asks(org, "bob", "hold") == OK
+
+
+def test_a_release_is_not_approved_again_just_because_its_lifted_hold_has_expired() -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.release(lifts=lifting(org, org.release(action="hold")))
+    org.wait(20 * DAY)
+
+    assert asks(org) == "request.already_approved"
+
+
+def test_an_approval_supersedes_a_copy_of_its_request_even_if_the_files_are_on_hold() -> None:
+    org = InMemoryOrg()
+    org.release()
+    request = org.submit_request(version="2.0", artifacts=SAME)
+    copy = org.submit_request("bob", version="2.0", artifacts=SAME)
+    org.release(action="hold")
+
+    org.approve(request)
+    org.cosign_checkpoint()
+
+    assert org.ceremony_state_of(copy).ending == EndReason.SUPERSEDED
+
+
+def test_a_forbidden_name_that_the_coordinator_once_admitted_cannot_be_released_again() -> None:
+    org = InMemoryOrg()
+    forbidden = (subject("a;b"),)
+    org.approve(org.force_request(artifacts=forbidden))
+    lifts = lifting(org, org.release(action="revoke", artifacts=forbidden))
+
+    assert asks(org, artifacts=forbidden, lifts=lifts) == "request.file_name character"
 
 
 def test_a_version_that_differs_from_a_released_one_only_in_case_is_refused() -> None:

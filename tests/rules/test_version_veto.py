@@ -21,6 +21,7 @@ from tests.harness.documents import DAY, signer
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
 from tests.rules.delivery_helpers import SIGNERS, status, with_targets
+from tests.rules.staff_changes import org_with_outdated_release
 
 
 def signed_end(org: InMemoryOrg, request: Request) -> EndReason | None:
@@ -144,6 +145,22 @@ def test_a_veto_of_what_is_already_approved_is_refused(
     org.release(action=approved)
 
     assert code_of(lambda: org.veto(action=vetoed)) == code
+
+
+def test_a_veto_is_too_late_even_before_a_witness_has_cosigned_the_approval() -> None:
+    org = InMemoryOrg()
+    org.release(witness="")
+
+    assert code_of(org.veto) == "request.already_approved"
+
+
+def test_a_veto_ends_a_request_to_approve_a_released_version_again() -> None:
+    org = org_with_outdated_release()
+    again = org.submit_request()
+
+    org.veto()
+
+    assert signed_end(org, again) is EndReason.REJECTED
 
 
 def test_a_late_veto_in_the_log_pauses_the_delivery_until_a_new_approval() -> None:
