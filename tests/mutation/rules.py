@@ -48,6 +48,7 @@ class LineRecorder:
 
     def __init__(self) -> None:
         self._tests_by_line: dict[tuple[Path, int], set[str]] = defaultdict(set)
+        self._tests_by_file: dict[str, set[str]] = defaultdict(set)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
@@ -56,6 +57,7 @@ class LineRecorder:
                 self._tests_by_line[Path(code.co_filename), line].add(item.nodeid)
             return sys.monitoring.DISABLE  # Each line is reported once, until the next test restarts events.
 
+        self._tests_by_file[item.path.name].add(item.nodeid)
         tool = sys.monitoring.COVERAGE_ID
         sys.monitoring.use_tool_id(tool, "mutate")
         sys.monitoring.register_callback(tool, sys.monitoring.events.LINE, record)
@@ -67,7 +69,7 @@ class LineRecorder:
             sys.monitoring.free_tool_id(tool)
 
     def tests_of(self, module: Path, mutant: Mutant | None = None) -> set[str]:
-        """Return the tests that reach the lines which a mutant changes, or else any line of the module."""
+        """Return the tests that reach the lines which a mutant changes, or else all tests of the module."""
         tests: set[str] = set()
         if mutant:
             last_line = mutant.node.end_lineno or mutant.node.lineno
@@ -76,7 +78,12 @@ class LineRecorder:
         if tests:
             return tests
 
-        return {test for (path, _), found in self._tests_by_line.items() if path == module for test in found}
+        # A module's own test can read one of its tables without running any of its lines.
+        tests |= self._tests_by_file[f"test_{module.name}"]
+        for (path, _), found in self._tests_by_line.items():
+            if path == module:
+                tests |= found
+        return tests
 
 
 class Target:
