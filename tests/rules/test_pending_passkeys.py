@@ -6,7 +6,12 @@ import pytest
 from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page, who_could_only_veto
+from quorumseal.rules.pending_approvers import (
+    approvers_to_notify,
+    find_passkey_page,
+    invited_approvers,
+    who_could_only_veto,
+)
 from tests.harness.documents import approval, names, need, rejection, rule, signer
 from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, InMemoryOrg
@@ -35,6 +40,40 @@ def test_passkey_approvers_are_notified_after_enough_agent_approvals(
     org = org_of(engineers)
     ceremony_state = org.ceremony_state_of(org.approve(org.submit_request(), approved))
     assert approvers_to_notify(ceremony_state, org.state) == set(asked.split())
+
+
+def test_a_rejection_does_not_count_toward_the_agent_approvals_that_a_phone_waits_for() -> None:
+    org = org_of(2)
+    asked = org.approve(org.submit_request(), "alice")
+    org.reject(asked, "bob")
+
+    assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"erin"}
+
+
+def test_a_machine_does_not_count_toward_the_agent_approvals_that_a_phone_waits_for() -> None:
+    signers = (*POLICY.signers, signer("scan", "scanners", machine=True), signer("pia/phone", "product"))
+    quorum = (need("engineering", 2), need("scanners"), need("product"))
+    org = InMemoryOrg(signers=signers, rules=(rule("release", quorum, REQUESTER_ROLES),))
+    asked = org.approve(org.submit_request(), "alice")
+    org.approve(asked, "scan", "scanners")
+
+    assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"bob"}
+
+
+def test_phones_are_notified_early_if_nobody_with_an_agent_is_invited() -> None:
+    signers = (*POLICY.signers, signer("pia/phone", "product"), signer("quinn/phone", "product"))
+    quorum = (need("engineering"), need("product", 2))
+    org = InMemoryOrg(signers=signers, rules=(rule("release", quorum, REQUESTER_ROLES),))
+    asked = org.approve(org.submit_request(), "alice")
+
+    assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"pia", "quinn"}
+
+
+def test_a_signer_with_both_an_agent_and_a_phone_gets_the_approval_page_url() -> None:
+    org = InMemoryOrg()
+    ceremony_state = org.ceremony_state_of(org.submit_request())
+
+    assert find_passkey_page("bob", ceremony_state, org.state) == "https://approve.acme.example"
 
 
 def test_the_approval_page_url_is_found_only_for_a_signer_with_an_unblocked_passkey() -> None:
@@ -78,6 +117,49 @@ def test_a_phone_cannot_approve_until_someone_other_than_the_requester_has_appro
     assert org.ceremony_state_of(asked).is_committed
 
 
+@pytest.mark.parametrize(("approved", "asked"), [("alice", "quinn"), ("bob", "pia quinn")])
+def test_in_a_quorum_of_two_a_phone_is_notified_after_one_approval_unless_it_is_the_requesters(
+    approved: str, asked: str
+) -> None:
+    org = small_org(signer("bob", "engineering"), signer("quinn", "product"))
+    request = org.approve(org.submit_request(by="alice"), approved)
+
+    assert approvers_to_notify(org.ceremony_state_of(request), org.state) == names(asked)
+
+
+def test_a_phone_stays_invited_while_a_possible_reviewer_is_invited_too() -> None:
+    org = small_org(signer("bob", "engineering"))
+    asked = org.submit_request(by="alice")
+
+    invited = invited_approvers(org.ceremony_state_of(asked), org.state)
+
+    assert invited == {"engineering": ("alice", "bob"), "product": ("pia",)}
+
+
+def test_reviewers_are_invited_in_their_own_role_and_replace_only_the_phones() -> None:
+    signers = (
+        *POLICY.signers,
+        signer("erin", "engineering"),
+        signer("frank", "engineering"),
+        signer("scan", "scanners", machine=True),
+        signer("pia/phone", "product"),
+    )
+    quorum = (need("engineering"), need("scanners"), need("product"))
+    org = InMemoryOrg(signers=signers, rules=(rule("release", quorum, "engineering", requester_counts=True),))
+    asked = org.approve(org.submit_request(by="alice"), "alice")
+
+    invited = invited_approvers(org.ceremony_state_of(asked), org.state)
+
+    assert invited == {"engineering": ("bob", "erin", "frank"), "scanners": ("scan",), "product": ()}
+
+
+def test_nobody_is_invited_to_review_a_canceled_request() -> None:
+    org = small_org(signer("bob", "engineering"))
+    asked = org.cancel(org.submit_request(by="alice"), "alice")
+
+    assert invited_approvers(org.ceremony_state_of(asked), org.state) == {"engineering": (), "product": ()}
+
+
 @pytest.mark.parametrize("how", ["blocked", "rejected"])
 def test_a_review_no_longer_counts_after_its_key_is_blocked_or_its_signer_rejects(how: str) -> None:
     org = small_org(signer("bob", "engineering"), signer("dan", "engineering"))
@@ -111,6 +193,24 @@ def test_a_machine_signers_approval_is_not_a_review() -> None:
     asked = org.submit_request()
     org.submit(approval("scan", asked, org.now, "scanners"))
     assert error_of(approve_on_phone, org, asked).code == "decision.unreviewed"
+
+
+def test_a_quorum_without_phones_needs_no_independent_review() -> None:
+    signers = (signer("alice", "engineering"), signer("scan", "scanners", machine=True))
+    quorum = (need("engineering"), need("scanners"))
+    org = InMemoryOrg(signers=signers, rules=(rule("release", quorum, "engineering", requester_counts=True),))
+
+    asked = org.approve(org.submit_request(by="alice"), "alice scan", "engineering scanners")
+
+    assert org.ceremony_state_of(asked).is_committed
+
+
+def test_an_emergency_that_needs_a_phone_is_unreachable() -> None:
+    signers = (*POLICY.signers, signer("pia/phone", "product"))
+    quorum = (need("engineering"), need("product"))
+    org = InMemoryOrg(signers=signers, rules=(rule("break-glass", quorum, REQUESTER_ROLES),))
+
+    assert error_of(org.submit_request, action="break-glass").code_and_cause == "request.unreachable"
 
 
 def org_with_threshold_key(*others: Signer) -> InMemoryOrg:
