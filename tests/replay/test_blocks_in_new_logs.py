@@ -8,7 +8,7 @@ import pytest
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.replay.appending import append_entry
-from quorumseal.replay.key_blocks import keys_of
+from quorumseal.replay.key_blocks import keys_of, listed_keys
 from quorumseal.rules.proposals import Proposal, build_signed_policy
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key
@@ -51,6 +51,13 @@ def test_a_new_log_can_add_a_block_but_cannot_exchange_one_for_another() -> None
     assert answer(org.adopt, propose_log(org, blocks=sorted(keys))) == "proposal.incomplete blocks"
     org.adopt(propose_log(org, blocks=sorted(both)))
     assert org.state.blocked == both
+
+
+def test_a_new_log_can_start_with_every_key_blocked() -> None:
+    org = InMemoryOrg()
+    keys = listed_keys(org.state.policy, org.state.root)
+    org.adopt(propose_log(org, blocks=sorted(keys)))
+    assert org.state.blocked == keys
 
 
 def test_a_new_log_cannot_block_a_key_that_it_unblocks_or_does_not_list() -> None:

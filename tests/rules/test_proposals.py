@@ -2,16 +2,21 @@
 """Tests for enrollments, and for the conditions under which a proposal becomes the next policy."""
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
-from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.proofs.signatures.keys import HybridPrivateKey
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.salt import LOG_SALT_BYTES, is_salt
 from quorumseal.rules.proposals import (
+    MAX_POLICY_BYTES,
     Enrollment,
     awaited_signers,
     build_signed_policy,
@@ -25,11 +30,12 @@ from quorumseal.rules.state_machine import CoordinatorStateMachine
 from quorumseal.statements.policy_settings import AgentKey
 from tests.harness.documents import START, need, revoked_keys, sign, signer
 from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg, first_proposal, witnessed_log
-from tests.harness.keys import key, key_ids, secret
+from tests.harness.keys import key, key_ids, second_secret, secret
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 from tests.rules.submission_helpers import attempt
 
 NEW_LOG = witnessed_log(origin="log.acme.example/2")
+HALF_OF_LIMIT: dict[str, Any] = {"long": "x" * (MAX_POLICY_BYTES // 2)}
 
 
 def seats(count: int) -> dict[str, Any]:
@@ -74,6 +80,24 @@ def test_an_enrollment_must_be_signed_by_every_key_that_it_lists(keys: str, by: 
         voucher=key(voucher),
     )
     assert answer(open_enrollment, sign(enrollment, by)) == expected
+
+
+@pytest.mark.parametrize(
+    ("second", "expected"), [("agent/hybrid", OK), ("erin/hybrid", "enrollment.keys agent_key")]
+)
+def test_an_agent_key_cannot_share_its_second_key_with_the_signing_key(second: str, expected: str) -> None:
+    agent_key = HybridPrivateKey(secret("agent"), second_secret(second))
+    enrollment = Enrollment(
+        organization="acme",
+        name="erin",
+        key=key("erin/hybrid"),
+        agent_key=Key.of(agent_key.public),
+        voucher=key("code"),
+    )
+    by_agent = sign_payload(write_payload(enrollment), agent_key)
+    envelope = join_envelopes([sign(enrollment, "erin/hybrid code"), by_agent])
+
+    assert answer(open_enrollment, envelope) == expected
 
 
 @pytest.mark.parametrize(("size", "expected"), [(4096, "format.unknown"), (4097, "statement.too_large")])
@@ -125,9 +149,11 @@ def test_an_enrollment_over_4_kib_is_refused_before_it_is_parsed(size: int, expe
         ({"log": witnessed_log(by="log/p256")}, "proposal.invalid witnesses"),
         (agent("alice"), "proposal.invalid agents"),
         (agent("alice/witness"), "proposal.invalid agents"),
+        (agent("log"), "proposal.invalid agents"),
         (agent("old") | {"revoked_keys": revoked_keys("old")}, "proposal.invalid agents"),
         ({"notes": SETTINGS.to_json() | {"unknown": 1}}, "proposal.unreadable"),
         ({"notes": {"long": "x" * (1 << 20)}}, "proposal.too_large"),
+        ({"root": replace(ROOT, notes=HALF_OF_LIMIT), "notes": HALF_OF_LIMIT}, "proposal.too_large"),
         ({"expires": START}, "proposal.stale expired"),
         ({"by": "alice dan"}, "proposal.unsigned"),
     ],
@@ -165,6 +191,25 @@ def test_a_root_change_needs_a_quorum_of_both_the_old_and_the_new_administrators
         assert awaited_signers(proposal, org.state) == awaited
     assert attempt(org, org.adopt, replace(proposal, root_payload=None)) == "proposal.stale"
     assert attempt(org, org.adopt, proposal) == OK
+
+
+def test_a_departing_administrator_can_add_a_signature_to_the_new_root() -> None:
+    org = InMemoryOrg()
+    proposal = org.propose("alice", replace(ROOT, signers=ROOT.signers[:2]))
+
+    assert can_add_signature(proposal, key("carol").id, org.state)
+
+
+def test_a_new_administrators_key_is_asked_to_sign_only_the_policy() -> None:
+    """Each signature can cost its owner a touch of their security key."""
+    org = InMemoryOrg()
+    proposal = org.propose("", replace(ROOT, signers=(*ROOT.signers, signer("dan", "root"))))
+    dans_key = Mock(public=secret("dan").public, sign=Mock(wraps=secret("dan").sign))
+
+    signed = sign_proposal(proposal, dans_key, org.state)
+
+    assert [signature.keyid for signature in signed.policy_signatures] == [key("dan").id]
+    assert dans_key.sign.call_count == 1
 
 
 def test_merging_proposals_keeps_valid_signatures_and_drops_invalid_ones() -> None:
@@ -208,6 +253,51 @@ def test_a_blocked_key_cannot_complete_its_own_rotation_unless_the_policy_unbloc
     rotation = org.propose("alice carol carol/2", root, signers=signers, **resolution)
     org.block("carol", "dan rita")
     assert attempt(org, org.adopt, rotation) == expected
+
+
+def test_a_revoked_key_cannot_complete_its_own_rotation_if_the_other_administrators_are_a_quorum() -> None:
+    org = InMemoryOrg()
+    root = replace(ROOT, signers=tuple(signer(label, "root") for label in ("alice", "bob", "carol/2")))
+    signers = tuple(signer("carol/2", "security") if old.name == "carol" else old for old in POLICY.signers)
+    rotation = org.propose("alice carol carol/2", root, signers=signers, revoked_keys=revoked_keys("carol"))
+
+    org.block("carol", "dan rita", keys=key_ids("carol"))
+
+    assert attempt(org, org.adopt, rotation) == "proposal.unsigned"
+
+
+def test_a_blocked_key_cannot_complete_the_rotation_of_an_administrator_who_has_no_other_role() -> None:
+    root = replace(ROOT, signers=(*ROOT.signers[:2], signer("erin", "root")))
+    org = InMemoryOrg(root, "alice bob erin")
+    rotated = replace(root, signers=(*ROOT.signers[:2], signer("erin/2", "root")))
+    rotation = org.propose("alice erin erin/2", rotated)
+
+    org.block("erin", "alice bob")
+
+    assert attempt(org, org.adopt, rotation) == "proposal.unsigned"
+
+
+@pytest.mark.parametrize("victim", ["alice", "bob", "carol"])
+def test_a_signature_by_a_blocked_key_does_not_keep_the_others_from_replacing_it(victim: str) -> None:
+    org = InMemoryOrg()
+    signers = tuple(
+        replace(old, keys=(key(f"{victim}/2"),)) if old.name == victim else old for old in POLICY.signers
+    )
+    rotation = org.propose("alice bob carol", signers=signers)
+
+    org.block(victim, "dan rita")
+
+    assert attempt(org, org.adopt, rotation) == OK
+
+
+def test_a_blocked_key_still_counts_for_a_policy_that_gives_an_unblocked_signer_a_new_key() -> None:
+    org = InMemoryOrg()
+    signers = tuple(signer("dan/2", "security") if old.name == "dan" else old for old in POLICY.signers)
+    proposal = org.propose("alice carol", signers=signers)
+
+    org.block("carol", "alice bob")
+
+    assert attempt(org, org.adopt, proposal) == OK
 
 
 @pytest.mark.parametrize(

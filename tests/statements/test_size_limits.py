@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The status file and every bundle stay readable, and a full status file never blocks the way out."""
 
+from typing import Any
+
 import pytest
 
 from quorumseal.frozen import replace
@@ -130,6 +132,36 @@ def test_a_full_status_file_refuses_a_larger_policy_but_never_a_renewal_or_a_new
     org.change("alice bob carol", expires=org.now + 400 * DAY)
     org.change(log=witnessed_log(origin="acme/2"))
     assert attempt(org, org.change, root=ROOT) == OK
+
+
+@pytest.mark.parametrize(("newcomers", "expected"), [(0, OK), (10, "status.full proposal")])
+def test_a_nearly_full_status_file_must_have_room_for_the_signatures_of_new_administrators(
+    newcomers: int, expected: str
+) -> None:
+    org = InMemoryOrg()
+    pretend_size(org, size_limits.MAX_STATUS_BYTES_FOR_POLICY - 50_000)
+    added = (signer(f"newcomer{number}", "root") for number in range(newcomers))
+    root = replace(ROOT, signers=(*ROOT.signers, *added))
+
+    assert attempt(org, org.change, root=root) == expected
+
+
+def test_a_new_log_makes_room_for_a_larger_policy_only_by_retiring_releases(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(size_limits, "RELEASE_BYTES", MIB)
+    monkeypatch.setattr(size_limits, "MAX_STATUS_BYTES_FOR_POLICY", MIB)
+    org = InMemoryOrg()
+    org.release()
+    org.change()
+    newcomers = tuple(signer(f"newcomer{number}", "engineering") for number in range(10))
+    larger: dict[str, Any] = {"log": witnessed_log(origin="acme/2"), "signers": (*POLICY.signers, *newcomers)}
+
+    keeping = org.propose(**larger)
+    retiring = replace(org.propose(seen=FIRST_HEAD, **larger), inherited=())
+
+    assert attempt(org, org.adopt, keeping) == "status.full proposal"
+    assert attempt(org, org.adopt, retiring) == OK
 
 
 def large_team() -> InMemoryOrg:
