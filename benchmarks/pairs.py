@@ -10,6 +10,8 @@ from quorumseal.frozen import Frozen
 
 _TIMEOUT_SECONDS = 300
 _PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
+_WHEEL_OPTIONS = ("--only-binary", ":all:", "--python-version", "3.14")
+"""Every Python compares the same wheels. Some of the older versions have none for 3.15."""
 _MAVEN_COPY = ("mvn", "-q", "-B", "-Djansi.noreset=true", "dependency:copy")
 _PAIRS = """
 npm debug 4.4.0 4.4.1
@@ -102,7 +104,7 @@ def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path |
     directory.mkdir(parents=True, exist_ok=True)
     command = {
         "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
-        "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
+        "wheel": [*_PIP, "download", "--no-deps", *_WHEEL_OPTIONS, f"{name}=={version}"],
         "sdist": [*_PIP, "download", "--no-deps", "--no-binary", name, f"{name}=={version}"],
         "jar": [*_MAVEN_COPY, f"-Dartifact={name}:{version}", f"-DoutputDirectory={directory}"],
         "pom": [*_MAVEN_COPY, f"-Dartifact={name}:{version}:pom", f"-DoutputDirectory={directory}"],

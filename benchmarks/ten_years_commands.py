@@ -26,6 +26,7 @@ from benchmarks.ten_years import VETERAN, GeneratedHistory
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.errors import ExitCode
+from quorumseal.replay import index_keys
 from tests.harness.process_org import open_process_org
 
 _JOINER: Final = "oscar"
@@ -40,6 +41,7 @@ def main() -> None:
     parser.add_argument("directory", type=Path, metavar="DIR", help="needs 15 GB more at the default size")
     parser.add_argument("--rounds", type=int, default=5, help="how often to run each command (default: 5)")
     parser.add_argument("--no-join", action="store_true", help="skip the new agent, which takes minutes")
+    parser.add_argument("--no-audit", action="store_true", help="skip the audit, which takes minutes")
     arguments = parser.parse_args()
     directory = arguments.directory.absolute()
     with ExitStack() as stack:
@@ -49,6 +51,8 @@ def main() -> None:
         )
         print("CPU time and peak memory", flush=True)
         _compare_everyday_commands(old, young, arguments.rounds)
+        if not arguments.no_audit:
+            _measure_audit(old)
         if not arguments.no_join:
             _measure_join(old)
 
@@ -110,6 +114,17 @@ def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, r
     compare("hold", lambda org: f"hold {approved[org].pop()} --reason 'It may be faulty.' --yes")
     compare("revoke", lambda org: f"revoke {approved[org].pop()} --reason 'It is faulty.' --yes")
     compare("team remove", remove_someone)
+
+
+def _measure_audit(org: GeneratedHistory) -> None:
+    print("\nAn administrator audits the old organization's whole log", flush=True)
+    with closing(Storage(org.settings.database, "acme")) as storage, storage.reading() as reader:
+        approved = len(reader.find(index_keys.COMMITS))
+
+    # The history's revocations are exceptions, so the audit does not exit with zero.
+    cost, _ = _run(org, VETERAN, "audit check", ExitCode.REFUSED)
+    each_ms = 1000 * cost.seconds / approved
+    print(f"  {each_ms:.1f} ms for each of {approved:,} approved requests  (audit check: {cost})", flush=True)
 
 
 def _measure_join(org: GeneratedHistory) -> None:

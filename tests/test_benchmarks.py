@@ -62,6 +62,7 @@ def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) 
 
     costs = output_of(f"benchmarks.ten_years_commands {tmp_path} --rounds 1")
     assert len(re.findall(r"\d\.\d\d  \(old: ", costs)) == 5
+    assert re.search(r"\d ms for each of \d+ approved requests", costs)
     assert re.search(r"memory +\d+ MiB  \(join: ", costs)
     assert "The replica takes" in costs
     assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == generated
