@@ -113,6 +113,8 @@ def test_the_suggested_command_blocks_a_copied_offline_key(team: ProcessOrg) -> 
     assert f"{SIGNED_ELSEWHERE}: policy 3" in warned.text
     (command,) = re.findall(r"quorumseal (key block .*)", warned.err)
     assert stolen in command
+
+    command = command.replace("TEXT", "'I did not sign that policy.'")
     assert "needs a second person" in team.confirm("alice", command).text
     team.confirm("bob", command)
 
