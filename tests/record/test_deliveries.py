@@ -96,6 +96,20 @@ def test_a_withdrawal_by_hand_is_a_duty_until_it_is_noticed_or_a_week_has_passed
     assert org.record().next_steps == ()
 
 
+def test_nobody_is_asked_to_withdraw_a_release_from_a_target_that_the_policy_has_dropped() -> None:
+    org = org_with_findings(**with_targets())
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release(action="revoke")
+    report(org, request, "not-withdrawn")
+
+    org.change(notes=None)
+
+    record = org.record()
+    assert [delivery.state for delivery in record.deliveries] == [DeliveryState.NOT_WITHDRAWN]
+    assert record.next_steps == ()
+
+
 def test_nobody_is_told_to_retry_a_failure_that_a_retry_cannot_fix() -> None:
     org = org_with_findings(**with_targets())
     request = org.release()
