@@ -22,7 +22,7 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "image_costs": ("--smallest --rounds 1", "crane docker-registry", "The largest process"),
     "large": ("--smallest", "openssl", "The coordinator"),
     "ten_years": ("--help", "", "(default: 2.5)"),  # A separate test runs this script and the next.
-    "ten_years_commands": ("--help", "", "new agent"),
+    "ten_years_commands": ("--help", "", "skip the audit"),
     "threshold_signing": ("--rounds 1", "", "Worst"),
     "throughput": ("--help", "", "tiny inputs"),  # A separate test runs this script.
     "tools": ("--only ^openssl", "openssl", "| refuses |"),

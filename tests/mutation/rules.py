@@ -191,6 +191,7 @@ def _replace_code(target: Target, name: str, mutant: Mutant) -> None:
     for part in name.split("."):
         found = vars(found)[part]
 
+    function: Any
     if isinstance(found, property):
         function = found.fget
     elif isinstance(found, cached_property):
