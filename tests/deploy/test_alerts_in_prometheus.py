@@ -203,11 +203,12 @@ def a_file_replaces_the_publish_directory(site: AlertHarness) -> Iterator[str]:
 
 @fires("ServiceFails")
 def the_webhook_receiver_stops(site: AlertHarness) -> Iterator[str]:
+    """The request stays open, because an approval would end the fault until the next notification is due."""
     team = site.create()
     with http_server(Receiver) as url:
         site.add_webhook(url)
         site.watch()
-    team.release("1.0")
+    team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     yield "hook"
 
 
