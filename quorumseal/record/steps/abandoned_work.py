@@ -3,6 +3,8 @@
 
 Until its deadline, someone has the duty to repeat such a request. After the deadline, repeating it is only
 offered, and only for a regular release of a version that is still unapproved.
+
+Read ``steps.context`` first, which defines the main request, the reader, and the trial of a draft.
 """
 
 from collections.abc import Iterator

@@ -4,6 +4,8 @@
 Usually, the release only has to proceed: witnesses cosign it, the release key signs it, and publishers
 deliver it. People get a step when one of these is stuck. An emergency also needs a ratification and an
 incident report. If someone has vetoed the release since, people are asked to stop it instead.
+
+Read ``steps.context`` first, which defines the main request, the reader, and the trial of a draft.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
