@@ -147,7 +147,9 @@ class Cluster:
         self._sessions.close()
 
     def _start(self, name: str, port: int, options: str = "") -> None:
-        options = f"-h 127.0.0.1 -p {port} -k {self._directory} -c shared_buffers=8MB {options}"
+        # Without wal_keep_size, a base backup's checkpoint can remove WAL that a slow replica still needs.
+        settings = "-c shared_buffers=8MB -c wal_keep_size=64MB"
+        options = f"-h 127.0.0.1 -p {port} -k {self._directory} {settings} {options}"
         log = self._directory / f"{name}.log"
         try:
             self._run("pg_ctl", "start", "--pgdata", name, "--log", log.name, "--options", options)
