@@ -24,7 +24,7 @@ from coordinator.writer.writer import Writer
 from quorumseal.frozen import replace
 from tests.harness.cluster import Cluster, running_cluster, running_pooler
 from tests.harness.database_org import DatabaseOrg, refuses
-from tests.harness.keys import key
+from tests.harness.keys import key, secret
 from tests.harness.operator_cli import DIRECTORY, run_operator_command, set_up_with_log, settings
 from tests.harness.process_org import OPERATOR_DOCTOR
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
@@ -390,12 +390,15 @@ def behind_pooler(database: str, mode: str) -> Iterator[str]:
 
 @contextmanager
 def running_writers(database: str, count: int) -> Iterator[list[Writer]]:
+    """Start writers that have the log key. A writer without it would yield to any coordinator that has it."""
     with ExitStack() as stack:
         writers = []
         for _ in range(count):
             storage = stack.enter_context(closing(Storage(database, "acme", create=True)))
-            writers.append(stack.enter_context(closing(Writer(storage, list, clock=LogClock()))))
-            writers[-1].start()
+            writer = Writer(storage, lambda: [secret("log")], clock=LogClock())
+            stack.callback(writer.close)
+            writer.start()
+            writers.append(writer)
         yield writers
 
 
