@@ -26,6 +26,7 @@ from quorumseal.oci.manifests import CONFIG, INDEX
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
+from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.harness.web import QuietHandler, http_server
 
 _PLACE = re.compile(r"/v2/(?P<name>.+)/(?P<kind>manifests|blobs|referrers)/(?P<wanted>.+)")
@@ -72,8 +73,10 @@ class FakeRegistry:
     heard: list[tuple[str, str]] = field(default_factory=list)
     """Every received request, with its ``Authorization`` header."""
 
-    def repository(self, name: str = "widget", *, push: bool = True, seconds: float = 10) -> Repository:
-        """Return the product's client for one of this registry's repositories."""
+    def repository(
+        self, name: str = "widget", *, push: bool = True, seconds: float = MAX_WAIT_SECONDS
+    ) -> Repository:
+        """Return the product's client for a repository. All of the client's requests share ``seconds``."""
         reference = read_reference(f"{self.host}/{name}")
         return Repository(reference, allowlist=None, push=push, login=lambda _: None, seconds=seconds)
 
