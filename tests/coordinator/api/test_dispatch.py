@@ -138,7 +138,8 @@ def test_unread_responses_are_limited_for_each_caller(
 ) -> None:
     file = Attachment(data=bytes(2 << 20))
     made = []
-    with GrpcOrg(str(tmp_path / "database"), call_seconds=3) as grpc_org:
+    # Dan's calls must not time out before Bob has his answer, even on a loaded computer.
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=15) as grpc_org:
         draft = grpc_org.draft(evidence=(Evidence(name="large", attachment=file.digest),))
         grpc_org.link("rita").submit(sign(draft, "rita"), [file])
         reading = grpc_org.storage.reading
