@@ -363,8 +363,11 @@ def test_a_database_at_another_host_name_waits_for_its_witnesses(db_org: Databas
 def test_a_writer_whose_lock_is_gone_cannot_write_before_it_notices(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # Disable every other way in which the writer could notice, so that only the fence can stop the write.
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 1000)
     monkeypatch.setattr("coordinator.storage.writer_lock._RENEW_SECONDS", 1000)
+    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)
+    monkeypatch.setattr("coordinator.storage.writer_lock.is_lock_held", lambda *_: True)
     db_org.release()
     with psycopg.connect(db_org.database, autocommit=True) as admin:
         admin.execute(

@@ -127,7 +127,7 @@ def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(db_
         closing(Writer(storage, list, clock=LogClock())) as keyless,
     ):
         keyless.start()
-        assert keyless.is_serving
+        eventually(lambda: keyless.is_serving)
         db_org.writer = db_org.start()
         eventually(lambda: db_org.writer.is_serving)
         assert [error.code for error in keyless.obstacles()] == ["coordinator.log_key"]
