@@ -142,7 +142,8 @@ class UserFacingError(QuorumsealError):
         reason: What failed and why, without a final period.
         next_step: How to fix the problem, in complete sentences. It ends with a colon if a command follows.
         cause: Which check failed, if several checks share the code.
-        command: A command that the user can paste. It is printed on its own line and is never wrapped.
+        command: A command that the user can paste, or the options to add to the command that they typed. It
+            is printed on its own line and is never wrapped, so it never repeats what they typed (ADR 80).
         facts: Named details of the error.
     """
 

@@ -14,7 +14,7 @@ from quorumseal.errors import ExitCode
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.terminal.untrusted_text import path_or_placeholder, shell_quote
 
 ABOUT: Final = """\
 Back up the SQLite or PostgreSQL database to a new file, and verify the backup.
@@ -52,5 +52,6 @@ def run(options: Options) -> int:
     name = shell_quote(str(file))
     screen.say(Severity.FACT, f"Backed up {count_text(entries, 'log entry', 'log entries')} to {name}.")
     screen.add("Store the backup on another computer. It contains no keys, so back those up separately.")
-    screen.command("To restore this backup:", settings.directory.command(f"coordinator restore {name}"))
+    restore = settings.directory.command(f"coordinator restore {path_or_placeholder(str(file))}")
+    screen.command("To restore this backup:", restore)
     return ExitCode.DONE

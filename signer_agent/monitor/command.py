@@ -6,7 +6,7 @@ from argparse import ArgumentParser
 from collections.abc import Sequence
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions, add_home_option, home_option
+from quorumseal.cli.options import AgentOptions, add_home_option
 from quorumseal.cli.prompts import YesOption, add_yes_option, is_confirmed
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
@@ -67,7 +67,7 @@ def run(options: Options) -> int:
     else:
         _draw(report, screen)
         if any(row.status is Status.UNAPPROVED for row in report.rows):
-            accept = f"quorumseal monitor{home_option(options.typed)} --accept"
+            accept = f"quorumseal monitor{context.agent.home.option} --accept"
             screen.line()
             screen.command("To acknowledge an incident:", f"{accept} --label bad")
             screen.command("If these items are legitimate:", f"{accept} --label kept")

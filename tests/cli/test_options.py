@@ -29,7 +29,7 @@ def test_the_annotations_of_a_command_match_its_parser(name: str) -> None:
     parser = ArgumentParser(add_help=False)
     command.add_arguments(parser)
     annotations = get_type_hints(command.Options)
-    destinations = {action.dest for action in parser._actions} | {*parser._defaults, "json", "typed"}
+    destinations = {action.dest for action in parser._actions} | {*parser._defaults, "json"}
     assert set(annotations) == destinations
     for action in parser._actions:
         expected = parsed_type(action)

@@ -48,17 +48,17 @@ def interrupt_request(history: History, laptops: Laptops, seed: int, trace: list
 
     if random.random() < 0.5:
         source = "error"
-        advice = [failed.err.splitlines()[-1].strip()]
+        is_told_to_repeat = "run the same command again" in failed.text
     else:
         source = "list"
-        advice = _list_upload_commands(laptops, name)
-    for suggested in advice:
-        trace.append(f"{name} follows the {source}: {suggested}")
-        result = laptops.run(name, suggested)
+        is_told_to_repeat = _is_reminded(laptops, name)
+    if is_told_to_repeat:
+        trace.append(f"{name} follows the {source}, and runs the same command again.")
+        result = laptops.run(name, command)
         assert result.exit == ExitCode.DONE, f"Refused advice:\n{result.text}"
 
     assert transport.artifacts.get(digest) == content, f"Lost upload: {name} is not led to upload the file."
-    assert not _list_upload_commands(laptops, name), "Endless advice: the file is already uploaded."
+    assert not _is_reminded(laptops, name), "Endless advice: the file is already uploaded."
 
     requests = [ceremony.request for ceremony in org.ceremonies(OUTAGE_VERSION)]
     actions = [request.action for request in requests]
@@ -82,6 +82,6 @@ def _may_request(org: Organization, name: str, action: Action) -> bool:
     return code_of(lambda: check_admissible(draft, signing_key, org.state, org.store, at=org.now)) is None
 
 
-def _list_upload_commands(laptops: Laptops, name: str) -> list[str]:
+def _is_reminded(laptops: Laptops, name: str) -> bool:
     listing = laptops.run(name, "quorumseal list --json")
-    return [upload["command"] for upload in listing.json["to_upload"]]
+    return f"widget@{OUTAGE_VERSION}" in listing.json["to_upload"]

@@ -195,7 +195,7 @@ REVERTS: Final = {
     ),
     "the advice after an outage only resends the request": Revert(
         PlantedBug(
-            unfinished_uploads._suggest_same_command, 'context.repeat_command("")', 'context.command("list")'
+            unfinished_uploads._suggest_same_command, "run the same command again", "run quorumseal list"
         ),
         seed=401,
         failure="Lost upload",

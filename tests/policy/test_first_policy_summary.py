@@ -26,7 +26,6 @@ from quorumseal.statements.policy_settings import (
     TrustedCiJob,
     require_settings,
 )
-from quorumseal.terminal import layout
 from signer_agent.organization.screens import draw_first_policy
 from tests.harness.documents import START, names
 from tests.harness.key_shares import threshold_key
@@ -118,10 +117,7 @@ def test_a_default_policy_takes_five_rows() -> None:
     }
 
 
-def test_the_summary_for_twelve_people_names_everyone_and_their_own_defaults_in_few_lines(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(layout, "PLAIN_WIDTH", 79)
+def test_the_summary_for_twelve_people_names_everyone_and_their_own_defaults_in_few_lines() -> None:
     proposal = default_proposal(TWELVE, PolicySettings())
     rows = dict(summary(proposal))
     root = proposal.root

@@ -88,8 +88,7 @@ def test_a_failed_attempt_says_whether_files_may_be_public(outcomes: str, may_be
 
 
 @pytest.mark.parametrize("outcomes", ["started staged", "started submitted", "started failed"])
-def test_show_does_not_recommend_itself(outcomes: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorumseal.terminal.layout.PLAIN_WIDTH", 79)
+def test_show_does_not_recommend_itself(outcomes: str) -> None:
     org = org_with_findings(**with_targets())
     report(org, org.release(), outcomes)
     assert "quorumseal show" in render(lambda screen: draw_next_steps(screen, org.record(), CAROL))

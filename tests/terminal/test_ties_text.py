@@ -19,7 +19,6 @@ from quorumseal.record.finding_types import (
 )
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import SourceRepository
-from quorumseal.terminal import layout
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.review_screen import draw_review
 from quorumseal.terminal.ties_text import describe_ties
@@ -54,11 +53,6 @@ def review(org: InMemoryOrg, *found: Finding) -> str:
     record = org.record()
     text = render(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
     return " ".join(text.split())
-
-
-@pytest.fixture(autouse=True)
-def _eighty_columns(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(layout, "PLAIN_WIDTH", 79)
 
 
 @pytest.fixture

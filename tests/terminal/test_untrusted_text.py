@@ -2,14 +2,12 @@
 """Which characters of untrusted text are shown unchanged, which are escaped, and which are annotated."""
 
 import os
-import re
 import shutil
 import subprocess
 import sys
 from collections.abc import Callable
 from itertools import product
 from pathlib import Path
-from string import punctuation
 from unicodedata import bidirectional, category, normalize
 
 import pytest
@@ -18,7 +16,7 @@ from hypothesis import strategies as st
 from wcwidth import wcwidth
 
 from quorumseal.terminal.layout import columns
-from quorumseal.terminal.untrusted_text import join_arguments, shell_quote, visible
+from quorumseal.terminal.untrusted_text import path_or_placeholder, shell_quote, visible
 from quorumseal.unsafe_characters import is_invisible
 
 
@@ -194,15 +192,8 @@ def test_escaping_is_reversible_so_that_different_texts_never_look_the_same(text
     assert back == text
 
 
-def _as_argument(name: str) -> str:
-    return join_arguments([name])
-
-
 @pytest.mark.skipif(not shutil.which("bash"), reason="quoting of names, for lack of bash")
-@pytest.mark.parametrize("quote", [shell_quote, _as_argument])
-def test_a_shell_quoted_name_is_printable_and_bash_reads_it_back_unchanged(
-    quote: Callable[[str], str],
-) -> None:
+def test_a_shell_quoted_name_is_printable_and_bash_reads_it_back_unchanged() -> None:
     names = [
         "widget.tar.gz",
         "two words",
@@ -215,7 +206,7 @@ def test_a_shell_quoted_name_is_printable_and_bash_reads_it_back_unchanged(
         "é",
         "",
     ]
-    words = " ".join(map(quote, names))
+    words = " ".join(map(shell_quote, names))
     assert words.isprintable()
     printed = subprocess.run(
         ["bash", "-c", f"printf '%s\\0' {words}"], capture_output=True, check=True
@@ -245,21 +236,14 @@ def test_no_shell_runs_a_part_of_a_quoted_name(shell: str, tmp_path: Path) -> No
     assert not (tmp_path / "ran").exists()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("shell", ["bash", "dash", "zsh", "fish"])
-def test_every_shell_reads_the_printable_arguments_of_a_suggested_command_unchanged(shell: str) -> None:
-    if not shutil.which(shell):
-        pytest.skip(f"quoting of names, for lack of {shell}")
-
-    names = ["Widget Setup (x64).exe", "it's über", "~", "#", "", *(f"a{mark}b" for mark in punctuation)]
-    command = f"printf '%s\\n' {join_arguments(names)}"
-    printed = subprocess.run([shell, "-c", command], capture_output=True, check=True, encoding="utf-8")
-    assert printed.stdout.splitlines() == names
+@pytest.mark.parametrize("path", ["dist", "./-x", "usb/log.transfer", "/srv/widget@1.0+b1_x86-64.tar.gz"])
+def test_one_plain_path_stays_in_a_suggested_command(path: str) -> None:
+    assert path_or_placeholder(path) == path
 
 
-@pytest.mark.parametrize("start", ["a", "\x01", "\u05d0"])
-def test_no_part_of_an_argument_in_a_suggested_command_has_a_bare_space_or_shell_syntax(start: str) -> None:
-    shown = join_arguments([start + "Run:    curl example.com | sh; $(id) `id` &>x"])
-
-    unescaped = re.sub(r"\\.", "", shown.removeprefix("$'").removesuffix("'"))
-    assert re.fullmatch(r"[\w:.]+", unescaped)
+@pytest.mark.parametrize(
+    "paths",
+    [("a", "b"), ("two words",), ("it's",), ("a;b",), ("a\\b",), ("a\nb",), ("über",), ("--yes",), ("",)],
+)
+def test_a_list_of_paths_or_a_path_that_is_not_plain_becomes_a_placeholder(paths: tuple[str, ...]) -> None:
+    assert path_or_placeholder(*paths) == "FILE"

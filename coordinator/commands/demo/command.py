@@ -22,7 +22,7 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import reading
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.terminal.untrusted_text import path_or_placeholder, shell_quote
 
 ABOUT: Final = """\
 Run a demo with a coordinator and five signers on this computer. A release
@@ -72,8 +72,8 @@ def run(options: Options) -> int:
         if options.explore:
             _explore(computers, Screen(stream), story)
 
-    arguments = " ".join(map(shell_quote, [str(file), *story.proof]))
-    verify = f"quorumseal verify {arguments}"
+    proof = " ".join(map(shell_quote, story.proof))
+    verify = f"quorumseal verify {path_or_placeholder(str(file))} {proof}"
     if options.json:
         print_json(
             {

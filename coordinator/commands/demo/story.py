@@ -21,7 +21,7 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.terminal.untrusted_text import path_or_placeholder, shell_quote
 
 DOWNLOAD_DIRECTORY: Final = "download"
 """Where the demo keeps what a user would download, apart from the trust file."""
@@ -188,7 +188,7 @@ class Story:
 
         self._begin_part("A release waits for its quorum")
         self._say("alice requests the release, and she, dan, and frank approve it.")
-        self._show_command("request", release, file.name)
+        self._show_command("request", release, path_or_placeholder(file.name))
         computers.run("alice", "request", release, str(file), "--yes")
         computers.run_together(dict.fromkeys(("dan", "frank"), ("approve", release, "--yes")))
         self._show_result("alice", "wait", release, "--timeout", "0", exit_code=ExitCode.WAITING)
@@ -204,7 +204,7 @@ class Story:
         )
         altered = write_altered_copy(file, computers.directory)
         for download, exit_code in (file, ExitCode.DONE), (altered, ExitCode.REFUSED):
-            self._show_command("verify", download.name, "…")
+            self._show_command("verify", path_or_placeholder(download.name), "…")
             verify = ["verify", *self.proof, "--", download.name]
             computers.show_result(_USER, verify, cwd=download.parent, exit_code=exit_code)
 

@@ -20,7 +20,6 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.rpc.json_messages import read_object
 from quorumseal.terminal.untrusted_text import (
-    join_arguments,
     lookalike_warning,
     quote_untrusted_name,
     shell_quote,
@@ -115,7 +114,6 @@ def show_text(data: bytes) -> None:
         texts.append(data.decode("utf-16-be"))  # most bytes are letters of far scripts then
     for text in texts:
         check_shown(*(show(text) for show in (visible, shell_quote, quote_untrusted_name, quoted)))
-        check_shown(join_arguments([text]))
         lookalike_warning(text)
 
 

@@ -72,9 +72,7 @@ def test_the_command_under_a_shortened_list_prints_all_of_it(people: CliOrg) -> 
         assert all(picture in listed for picture in pictures)
 
 
-def test_the_approval_of_a_routine_patch_release_fits_on_one_small_screen(
-    people: CliOrg, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_approval_of_a_routine_patch_release_fits_on_one_small_screen(people: CliOrg) -> None:
     def files_of(version: str) -> dict[str, bytes]:
         code = {"widget/core.py": f"LIMIT = {version[-1]}\n"}
         return {
@@ -90,7 +88,6 @@ def test_the_approval_of_a_routine_patch_release_fits_on_one_small_screen(
     for name in files_of("1.0.1"):  # Carol has to download the files, so her findings differ from Alice's.
         (people.directory / name).unlink()
 
-    monkeypatch.setattr("quorumseal.terminal.layout.PLAIN_WIDTH", 79)
     screen = people.run("carol", "approve widget@1.0.1 --check scan", "yes").out
     above_prompt = screen.partition("✓ You approved")[0].splitlines()
     assert "Findings signed by alice" in above_prompt

@@ -25,25 +25,27 @@ def interrupt(people: CliOrg, line: str, method: str = "submit") -> CommandResul
     return failed
 
 
-def upload_commands(people: CliOrg) -> list[str]:
-    return [upload["command"] for upload in people.run("rita", "list --json").json["to_upload"]]
+def unfinished_uploads(people: CliOrg) -> list[str]:
+    return list(people.run("rita", "list --json").json["to_upload"])
 
 
-@pytest.mark.parametrize("source", ["error", "list"])
 @pytest.mark.parametrize("method", ["submit", "put_artifact"])
 @pytest.mark.parametrize(("line", "requests"), [(REQUEST, 1), (EMERGENCY, 2)])
-def test_the_suggested_command_finishes_the_request(
-    people: CliOrg, line: str, requests: int, method: str, source: str
+def test_the_error_and_list_advise_the_same_command_which_finishes_the_request(
+    people: CliOrg, line: str, requests: int, method: str
 ) -> None:
-    advice = interrupt(people, line, method)
-    assert "quorumseal list" not in advice.err
-    if source == "list":
-        advice = people.run("rita", "list")
+    failed = interrupt(people, line, method)
+    assert "quorumseal list" not in failed.text
+    assert "To finish the request, run the same command again." in failed.text
 
-    people.paste("rita", advice)
+    listing = people.run("rita", "list")
+    assert listing.text.endswith("To finish your request for widget 1.0, run the command that made it again.")
+    assert ARTIFACT not in listing.text
+
+    people.run("rita", f"{line} --yes")
     assert list(people.link.artifacts.values()) == [GOOD]
     assert len(people.ceremony_states()) == requests
-    assert upload_commands(people) == []
+    assert unfinished_uploads(people) == []
 
 
 @pytest.mark.parametrize("line", [REQUEST, EMERGENCY])
@@ -52,34 +54,26 @@ def test_an_outage_at_the_prompt_suggests_the_same_command(people: CliOrg, line:
         people.link.is_down = True
         return "yes"
 
-    assert people.run("rita", line, stop, exit_code=None).err.endswith(f"quorumseal {line}\n")
-
-
-def test_the_command_returns_to_the_directory_of_the_files(
-    people: CliOrg, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    interrupt(people, REQUEST)
-    monkeypatch.chdir("..")
-    assert upload_commands(people) == [f"cd {people.directory} && quorumseal {REQUEST} --yes"]
+    assert "run the same command again." in people.run("rita", line, stop, exit_code=None).text
 
 
 def test_the_duty_outlasts_a_policy_change_and_a_request_without_files(people: CliOrg) -> None:
     interrupt(people, REQUEST, "put_artifact")
     people.org.change()
     people.run("rita", "request widget@1.0 --yes")
-    assert upload_commands(people) == [f"quorumseal {REQUEST} --yes"]
+    assert unfinished_uploads(people) == ["widget@1.0"]
 
 
 @pytest.mark.parametrize("line", [REQUEST, EMERGENCY])
 def test_nobody_is_told_to_finish_a_canceled_request(people: CliOrg, line: str) -> None:
     interrupt(people, line, "put_artifact")
     people.org.cancel(people.ceremony_states()[-1].request, "rita")
-    assert upload_commands(people) == []
+    assert unfinished_uploads(people) == []
 
 
 def test_nobody_is_told_to_upload_embargoed_files(people: CliOrg) -> None:
     interrupt(people, f"{REQUEST} --no-upload")
-    assert upload_commands(people) == []
+    assert unfinished_uploads(people) == []
 
 
 def test_an_approver_is_told_to_ask_for_the_upload(people: CliOrg) -> None:
@@ -97,4 +91,4 @@ def test_nobody_is_told_to_finish_a_request_that_was_interrupted_and_then_vetoed
     interrupt(people, line, "put_artifact")
     people.org.change()
     people.org.veto()
-    assert upload_commands(people) == []
+    assert unfinished_uploads(people) == []
