@@ -27,7 +27,8 @@ from quorumseal.rules.target_checks import has_new_target
 from quorumseal.rules.version_conflicts import is_outdated_for_release_key
 from quorumseal.statements.policy_settings import settings_of
 from signer_agent.agent import Agent
-from signer_agent.replica.own_stops import find_own_stop
+from signer_agent.replica.own_stops import stop_file
+from signer_agent.replica.record_files import has_record
 from signer_agent.signing.statements import now
 
 
@@ -98,7 +99,7 @@ def _opposed_releases(agent: Agent, stop: StoredEntry) -> list[CeremonyState]:
         return releases
 
     rejection = signed.decision
-    is_own = rejection.signer == agent.settings.name or find_own_stop(agent.home, rejection.digest)
+    is_own = rejection.signer == agent.settings.name or has_record(stop_file(agent.home, rejection.digest))
     if not is_own:
         return []
     return [release for release in releases if not _only_supplements(stopped, release)]

@@ -9,11 +9,9 @@ A stop that the log lacks is a warning at once. The outbox prints that warning f
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Policy
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_store import StoredEntry
@@ -23,7 +21,7 @@ from quorumseal.terminal.formatting import names_text
 from signer_agent.agent import Agent
 from signer_agent.releases.confirmations import describe_blocked_keys, examine_stops, newest_stops
 from signer_agent.releases.policy_cautions import host_text
-from signer_agent.replica.own_stops import OwnStop, StopKind, find_effect, forget_command, read_stops
+from signer_agent.replica.own_stops import StopKind, find_effect, forget_command, read_stops
 from signer_agent.signing.statements import now
 
 MAX_MACHINE_DELAY: Final = timedelta(hours=1)
@@ -72,19 +70,13 @@ def _describe_overdue_machines(
 
 def _warn_of_withheld_policies(agent: Agent) -> None:
     """Warn about each policy that got its last signature on this computer, and that the log lacks."""
-    for digest, stop in _read_own_stops(agent):
+    for digest, stop in read_stops(agent.home, agent.warn_about_error):
         if stop.completes_policy and find_effect(digest, agent.history) is None:
             agent.warn(
                 f"Your {stop.describe()} is fully signed, but is NOT in this computer's copy of the log. "
                 "Tell your colleagues directly. If another change has replaced it, run:",
                 command=forget_command(agent.home, digest),
             )
-
-
-def _read_own_stops(agent: Agent) -> list[tuple[str, OwnStop]]:
-    with suppress(UserFacingError):  # ``Agent.lost_objections`` warns about a damaged file.
-        return list(read_stops(agent.home))
-    return []
 
 
 def _known_before(agent: Agent, stops: Sequence[StoredEntry] | None, instant: datetime) -> list[StoredEntry]:
@@ -94,7 +86,7 @@ def _known_before(agent: Agent, stops: Sequence[StoredEntry] | None, instant: da
     known = [stop for stop in known if stop.position < size]
 
     # A stop that the coordinator logged late is as old as its signature, unless it needed other signatures.
-    for digest, own_stop in _read_own_stops(agent):
+    for digest, own_stop in read_stops(agent.home, agent.warn_about_error):
         is_complete = own_stop.completes_policy or own_stop.kind not in (StopKind.REQUEST, StopKind.POLICY)
         if not is_complete or own_stop.at >= instant:
             continue

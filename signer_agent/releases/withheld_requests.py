@@ -22,12 +22,13 @@ def announce_withheld_requests(agent: Agent, release: ReleaseId) -> list[Request
 
     Call this before objecting, because the coordinator can respond by logging them or with any error.
     """
-    try:
-        unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now())
-    except UserFacingError as error:  # An unreadable record must not prevent a veto.
-        agent.warn(f"Your agent cannot check that all of your requests are in the log. {error.reason}.")
-        return []
 
+    def warn(error: UserFacingError) -> None:
+        """A damaged record must prevent neither a veto nor the cancellation of another request."""
+        agent.warn("Your agent cannot check that all of your requests are in the log.")
+        agent.warn_about_error(error)
+
+    unlogged = list_unlogged_requests(agent.home, agent.state, agent.history, at=now(), on_error=warn)
     withheld = [request for request in unlogged if release_name(request).lower() == release.argument.lower()]
     for request in withheld:
         agent.warn(

@@ -13,7 +13,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.replay.vetoes import LoggedVeto
 from quorumseal.statements.notes import KeyBlock, Veto
-from signer_agent.replica.own_requests import read_own_request
+from signer_agent.replica.own_requests import find_own_request
 from signer_agent.replica.replica import Replica
 
 _REQUEST_PREFIXES: Final = {
@@ -56,5 +56,5 @@ def _find_request(digest: str, history: Replica) -> Request | None:
         return ceremony.request
 
     with suppress(QuorumsealError):  # A warning with fewer details is better than none.
-        return read_own_request(history.database.home, digest)
+        return find_own_request(history.database.home, digest)
     return None
