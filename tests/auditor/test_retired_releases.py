@@ -23,8 +23,16 @@ def commit_of(org: InMemoryOrg, version: str) -> str:
     return stored.digest
 
 
+def commits_of(org: InMemoryOrg, versions: list[str]) -> set[str]:
+    return {
+        stored.digest
+        for version in versions
+        for stored in org.store.find(index_keys.released("widget", version))
+    }
+
+
 def retire(org: InMemoryOrg, context: PolicyContext, versions: list[str]) -> None:
-    retired = {commit_of(org, version) for version in versions}
+    retired = commits_of(org, versions)
     proposal = draft_new_log(context, retired, origin=f"acme/{org.state.size}", at=org.now)
     for name in ("alice", "bob"):
         proposal = sign_proposal(proposal, secret(name), org.state)
@@ -42,7 +50,8 @@ def revoke_dans_keys(org: InMemoryOrg, context: PolicyContext, last_good: str) -
 def play(steps: str) -> InMemoryOrg:
     """Release the versions 1 to 4 in January, of which dan approves only 2. The steps follow in February.
 
-    The step ``revoke 1`` revokes dan's keys, which still count up to version 1.
+    The step ``revoke 1`` revokes dan's keys, which still count up to version 1. The step ``release 2``
+    has version 2 approved again without dan.
     """
     org = auditable_org()
     for version in "1234":
@@ -55,6 +64,8 @@ def play(steps: str) -> InMemoryOrg:
         context = PolicyContext(state=org.state, history=org.store, stored_before=lambda _: 0)
         if verb == "retire":
             retire(org, context, versions)
+        elif verb == "release":
+            org.release(versions[0], by="alice carol")
         else:
             revoke_dans_keys(org, context, versions[0])
         org.cosign_checkpoint()
@@ -99,6 +110,45 @@ def test_a_retired_release_from_before_any_theft_leaves_its_period_clean(steps: 
     assert answer.exit == 0
     assert answer.json["not_confirmed"]["widget@2"] == "not inherited by a new log"
     assert not any(row["affected_releases"] for row in ask(org, "keys"))
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        pytest.param("revoke 1, release 2, retire 2", id="both approvals are retired"),
+        pytest.param("revoke 1, retire 2, release 2, retire 2", id="each approval is retired separately"),
+    ],
+)
+def test_retiring_a_release_that_was_approved_again_after_a_theft_leaves_its_period_clean(steps: str) -> None:
+    answer = check(play(steps), f"{JANUARY} --json")
+
+    assert answer.exit == 0
+    assert answer.json["not_confirmed"] == {"widget@2": "not inherited by a new log"}
+
+
+def test_a_retired_approval_does_not_excuse_a_thief_who_released_the_version_again() -> None:
+    org = play("retire 1")
+    org.release("1", by="bob dan")
+    org.cosign_checkpoint()
+    context = PolicyContext(state=org.state, history=org.store, stored_before=lambda _: 0)
+    revoke_dans_keys(org, context, "4")
+    org.cosign_checkpoint()
+
+    assert check(org, f"{JANUARY} --json").json["not_confirmed"] == {"widget@1": "not inherited by a new log"}
+    assert check(org, "--json").json["not_confirmed"] == {"widget@1": "signed with a key that is now revoked"}
+
+
+def test_a_retired_approval_that_was_never_witnessed_does_not_make_up_for_a_theft() -> None:
+    org = play("revoke 1")
+    org.approve(org.submit_request(version="2"), "alice carol")
+    org.change()
+    retire(org, PolicyContext(state=org.state, history=org.store, stored_before=lambda _: 0), ["2"])
+    org.cosign_checkpoint()
+
+    answer = check(org, f"{JANUARY} --json")
+
+    assert answer.exit == 3
+    assert answer.json["not_confirmed"] == {"widget@2": "signed with a key that is now revoked"}
 
 
 def test_a_key_that_is_revoked_after_a_retirement_is_valid_up_to_its_inherited_cutoff() -> None:
