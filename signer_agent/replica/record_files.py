@@ -57,5 +57,5 @@ def read_records[T](directory: Path, find: Callable[[str], T | None], on_error: 
 
 def damaged_record_error(file: Path, subject: str, next_step: str) -> UserFacingError:
     """Return the error that names a damaged record, with the command that its owner can use to delete it."""
-    reason = f"The file {file.parent.name}/{file.name}, which records {subject}, is damaged"
+    reason = f"The record of {subject} is damaged: {file.parent.name}/{file.name}"
     return UserFacingError("home.damaged", reason, next_step, command=f"rm {shell_quote(str(file))}")
