@@ -91,7 +91,7 @@ class DashboardScope(AuditScope):
     def references(self) -> list[AttachmentReference]:
         return self._references
 
-    def ceremony(self, request: str) -> CeremonyState:
+    def read_ceremony(self, request: str) -> CeremonyState:
         if request not in self._ceremonies:
             self._ceremonies[request] = load_ceremony(self.store, request)
         return self._ceremonies[request]
