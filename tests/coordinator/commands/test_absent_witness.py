@@ -272,7 +272,7 @@ def test_giving_up_on_a_witness_needs_a_named_status_file_before_anything_change
 
     refused = run_operator_command(f"coordinator restore {choice}", exit_code=2)
 
-    assert f"quorumseal coordinator restore status.json {choice}" in refused.err
+    assert refused.text.endswith("run the same command again with: status.json")
     assert settings() == before
     assert run_operator_command("coordinator restore --json").json["awaited"] == ["alice", "bob", "carol"]
 
@@ -387,14 +387,15 @@ def test_each_bad_status_file_has_its_own_message_and_the_restore_can_be_repeate
     assert run_operator_command(f"{command} --json").json["compared_with"] == ["status.json"]
 
 
-def test_the_command_that_a_missing_status_file_suggests_continues_without_the_witness() -> None:
+def test_following_the_advice_about_a_missing_status_file_continues_without_the_witness() -> None:
     set_up_with_log()
     run_operator_command("coordinator backup first")
 
     refused = run_operator_command("coordinator restore first status.json --without carol", exit_code=2)
 
-    suggested = refused.err.splitlines()[-1].strip().removeprefix("quorumseal ")
-    assert run_operator_command(f"{suggested} --json").json["awaited"] == ["alice", "bob"]
+    assert "If no copy is left, omit that file and add --no-status" in refused.text
+    continued = run_operator_command("coordinator restore first --without carol --no-status --json")
+    assert continued.json["awaited"] == ["alice", "bob"]
 
 
 @pytest.mark.parametrize("words", ["--data-dir empty", "--new-log --data-dir empty", "--database new.db"])

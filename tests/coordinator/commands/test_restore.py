@@ -208,11 +208,20 @@ def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
         )
 
 
-def test_the_suggestion_to_add_the_status_file_keeps_the_metrics_option() -> None:
-    export = copy_log(org_of_yesterday(), "export")
+@pytest.mark.parametrize(
+    ("prefix", "last_line"),
+    [
+        ("", "status.json"),
+        ("as-acme", "as-acme rm -f status.json && tar -c status.json | as-acme tar -x"),
+    ],
+)
+def test_the_advice_to_add_the_status_file_repeats_no_file_name_and_replaces_an_earlier_copy(
+    prefix: str, last_line: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    export = copy_log(org_of_yesterday(), "chosen-by-a-member")
+    monkeypatch.setenv("QUORUMSEAL_COMMAND_PREFIX", prefix)
 
-    refused = run_operator_command(
-        f"coordinator restore {export} --new-log --metrics 127.0.0.1:7444", exit_code=2
-    )
+    refused = run_operator_command(f"coordinator restore {export} --new-log", exit_code=2)
 
-    assert "status.json --new-log --metrics 127.0.0.1:7444" in refused.err
+    assert refused.err.endswith(f":\n  {last_line}\n")
+    assert "chosen-by-a-member" not in refused.err
