@@ -193,10 +193,7 @@ def _warning_count_line(
     if not warnings:
         return None
 
-    # Reading the diff settles a warning such as a new dependency. It cannot settle a critical finding, or
-    # explain why an earlier approver did not report a warning.
-    is_disputed = describe_unreported_warnings(request, local, viewer) is not None
-    if is_disputed or any(finding.needs_discussion for finding in (*local, *shared)):
+    if needs_discussion(request, viewer, local):
         pronoun = "it" if len(warnings) == 1 else "them"
         advice = f"Discuss {pronoun} with the requester"
     else:
@@ -206,6 +203,19 @@ def _warning_count_line(
 
     severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
     return severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}."
+
+
+def needs_discussion(request: RequestRecord, viewer: Viewer, local: Sequence[Finding]) -> bool:
+    """Return whether the headline advises discussing a request's warnings, and not only reading the changes.
+
+    Reading the diff settles a warning such as a new dependency. It cannot settle a critical finding, or
+    explain why an earlier approver did not report a warning.
+    """
+    if describe_unreported_warnings(request, local, viewer):
+        return True
+
+    shared = [other.finding for other in select_shared_findings(request, local)]
+    return any(finding.needs_discussion for finding in (*local, *shared))
 
 
 def _draw_request_contents(

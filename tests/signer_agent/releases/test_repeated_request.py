@@ -11,21 +11,29 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.record.attachment_reader import MAX_SOURCES_PER_SIGNER
-from quorumseal.record.finding_types import Finding, critical, warning
+from quorumseal.record.finding_types import MAX_FINDINGS, Finding, critical, fact, warning
 from quorumseal.statements.notes import RequestNotes, attachments_of
 from quorumseal.statements.policy_settings import SourceRepository, Target
 from quorumseal.terminal.times import time_text
 from signer_agent.inspection.images.lookup_worker import describe_all
 from signer_agent.inspection.inspector_runner import InspectionResult
+from signer_agent.releases.release_history import find_baseline
 from signer_agent.replica.own_stops import OwnStop, StopKind, remember_stop
 from signer_agent.review.images import resolve_images
 from tests.harness.agents import write_key
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, HOUR, approval, names, need, rule, signer, subject
-from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES
+from tests.harness.in_memory_org import (
+    POLICY,
+    QUORUM,
+    REQUESTER_ROLES,
+    InMemoryOrg,
+    witnessed_log,
+)
 from tests.harness.keys import key
 from tests.harness.unreadable import unreadable_directory
 from tests.oci.fake_registry import small_registry
@@ -38,6 +46,7 @@ APPROVED_BEFORE = "You approved these same files"
 DEPENDENCY = warning("controlling-file", "A manifest changed", ["+ ms"])
 OTHER_DEPENDENCY = warning("controlling-file", "A manifest changed", ["+ chalk"])
 FAILED_TEST = warning("tests-failed", "A test failed")
+FACTS = (fact("files", "39 files changed"), fact("baseline", "The previous release is 0.9"))
 NEEDS_THREE = (
     rule("release", (need("engineering", 2), need("security")), REQUESTER_ROLES),
     *POLICY.rules[1:],
@@ -255,6 +264,167 @@ def test_the_line_is_absent_if_any_warning_needs_a_discussion(
     second = repeat(people)
     if when == "a colleague's, now":
         report(people, second, "bob", finding)
+
+    assert APPROVED_BEFORE not in review(people)
+
+
+def test_the_line_is_absent_if_an_approver_did_not_report_a_warning(
+    people: CliOrg, inspect_as: Inspect
+) -> None:
+    inspect_as(DEPENDENCY)
+    approve_first(people)
+    second = repeat(people)
+    assert APPROVED_BEFORE in review(people)
+
+    report(people, second, "bob")
+    screen = review(people)
+    assert "Discuss it with the requester" in screen
+    assert APPROVED_BEFORE not in screen
+
+
+def release_two_versions(org: InMemoryOrg) -> str:
+    """Release 0.8, and then 0.9 with dan's key. Return the head between them."""
+    org.release("0.8")
+    head = org.state.witness_state.head
+    org.release("0.9", by="alice dan")
+    return head
+
+
+def approve_now(people: CliOrg, version: str, action: str = "release", **changes: Any) -> None:
+    people.org.approve(request_again(people, action=action, version=version, **changes))
+    people.org.cosign_checkpoint()
+
+
+def baseline_of(people: CliOrg, request: Request) -> str | None:
+    baseline = find_baseline(people.agent_factory.synced("alice"), request)
+    return baseline.request.version if baseline else None
+
+
+@pytest.mark.parametrize(
+    ("event", "baseline"),
+    [
+        ("approval", "0.10"),
+        ("hold", "0.8"),
+        ("revocation", "0.8"),
+        ("late veto", "0.8"),
+        ("key revocation", "0.8"),
+        ("retirement", "0.8"),
+    ],
+)
+def test_the_line_is_absent_if_the_baseline_has_changed(people: CliOrg, event: str, baseline: str) -> None:
+    org = people.org
+    head = release_two_versions(org)
+    assert baseline_of(people, approve_first(people)) == "0.9"
+
+    match event:
+        case "approval":
+            approve_now(people, "0.10")
+        case "hold":
+            approve_now(people, "0.9", "hold")
+        case "revocation":
+            approve_now(people, "0.9", "revoke")
+        case "late veto":
+            org.force("note", org.signed_veto(version="0.9").to_json())
+        case "key revocation":
+            revoke_dan(org, head)
+        case _:
+            org.change()
+            state = org.state
+            proposal = org.propose(log=witnessed_log(origin="log.acme.example/2"), seen=head)
+            people.link.finished.append((state.policy.log.origin, state.first, state.size, org.checkpoint()))
+            org.adopt(replace(proposal, inherited=proposal.inherited[:1]))
+
+    assert baseline_of(people, repeat(people)) == baseline
+    assert APPROVED_BEFORE not in review(people)
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+def test_the_line_is_absent_if_the_baseline_has_changed_among_too_many_findings(
+    people: CliOrg, inspect_as: Inspect, is_revoked: bool
+) -> None:
+    inspect_as(*(warning("new-module", f"New module {number}") for number in range(MAX_FINDINGS - 1)), *FACTS)
+    release_two_versions(people.org)
+    approve_first(people)
+    assert "more-findings" in [finding.code for finding in people.link.approved_findings]
+
+    if is_revoked:
+        approve_now(people, "0.9", "revoke")
+    repeat(people)
+
+    assert (APPROVED_BEFORE not in review(people)) == is_revoked
+
+
+def test_the_line_is_absent_if_a_lift_has_restored_a_baseline(people: CliOrg) -> None:
+    org = people.org
+    release_two_versions(org)
+    revocation = org.ceremony_state_of(org.release("0.9", "revoke"))
+    assert baseline_of(people, approve_first(people)) == "0.8"
+
+    approve_now(people, "0.9", lifts=frozenset({revocation.chain[-1].entry.digest}))
+
+    assert baseline_of(people, repeat(people)) == "0.9"
+    assert APPROVED_BEFORE not in review(people)
+
+
+def test_the_line_is_absent_if_a_later_cutoff_has_restored_a_baseline(people: CliOrg) -> None:
+    org = people.org
+    revoke_dan(org, release_two_versions(org))
+    assert baseline_of(people, approve_first(people)) == "0.8"
+
+    org.change(revoked_keys=(RevokedKey(id=key("dan").id, good_until=org.state.witness_state.head),))
+
+    assert baseline_of(people, request_again(people)) == "0.9"
+    assert APPROVED_BEFORE not in review(people)
+
+
+@pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, duration=HOUR)))
+@pytest.mark.parametrize("expires", ["before the earlier request", "after it"])
+def test_the_line_is_absent_if_a_hold_has_expired_since_the_earlier_request(
+    people: CliOrg, expires: str
+) -> None:
+    org = people.org
+    release_two_versions(org)
+    org.release("0.9", "hold")
+    if expires == "before the earlier request":
+        org.wait(HOUR)
+    approve_first(people)  # The organization's clock is hours behind, so the hold has expired by now.
+
+    assert baseline_of(people, repeat(people)) == "0.9"
+    assert (APPROVED_BEFORE not in review(people)) == (expires == "after it")
+
+
+@pytest.mark.policy(log=witnessed_log(threshold=3))
+def test_the_line_is_absent_if_a_release_lacks_cosignatures(people: CliOrg) -> None:
+    people.org.release("0.9")
+    approve_first(people)
+    repeat(people)
+
+    assert not people.ceremony_states("0.9")[0].is_witnessed
+    assert APPROVED_BEFORE not in review(people)
+
+
+@pytest.mark.parametrize("event", ["nothing", "earlier revocation", "key block", "other product"])
+def test_the_line_appears_after_events_that_cannot_change_the_baseline(people: CliOrg, event: str) -> None:
+    org = people.org
+    release_two_versions(org)
+    if event == "earlier revocation":
+        org.force("note", org.signed_veto(version="0.9").to_json())
+        org.release("0.9", "revoke")
+    baseline = baseline_of(people, approve_first(people))
+
+    if event == "key block":
+        org.block("dan", "dan")
+    elif event == "other product":
+        approve_now(people, "0.10", product="gadget")
+
+    assert baseline_of(people, repeat(people)) == baseline
+    assert APPROVED_BEFORE in review(people)
+
+
+@pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),))
+def test_the_line_is_absent_for_the_signer_of_the_request(people: CliOrg) -> None:
+    approve_first(people, by="alice")
+    repeat(people, "alice")
 
     assert APPROVED_BEFORE not in review(people)
 
