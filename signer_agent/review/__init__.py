@@ -6,7 +6,8 @@ came from a CI job. ``local_artifacts`` and ``images`` compare the signer's copi
 images in their registries, with the hashes in the request. ``log_findings`` looks for anything unusual in
 the log. ``inspection`` passes the files and the requester's ``evidence`` to the inspector, which examines
 their contents, and ``diff`` shows what changed since the previous release. ``repeated_request`` tells a
-signer who has approved the same files before.
+signer who has approved the same files before, and ``release_order`` reports if the previous release may not
+be the newest one.
 
 ``approval`` asks for confirmation, and then signs an approval that records exactly the findings that the
 signer saw. ``objections`` signs vetoes, rejections, and cancellations, which need no review, and
