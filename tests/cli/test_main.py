@@ -12,6 +12,7 @@ from typing import IO
 import pytest
 
 from quorumseal.cli.command_table import COMMANDS, GROUPS, HELP_SECTIONS
+from quorumseal.cli.main import main
 from tests.harness.consumer_dir import ConsumerDir, run
 from tests.harness.waiting import MAX_WAIT_SECONDS
 
