@@ -2,6 +2,7 @@
 """Tests ``quorumseal-target directory``, and what all target scripts have in common."""
 
 import os
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 from tests.ci.harness.runner import ROOT, put_program
 from tests.harness.host import SHELLCHECK, needs_shellcheck
+from tests.harness.process_org import CommandResult
 from tests.signer_agent.publisher.harness import REFUSED, run_program, run_target
 
 pytestmark = pytest.mark.usefixtures("system_and_busybox")
@@ -187,3 +189,65 @@ def test_the_shell_scripts_pass_shellcheck(tmp_path: Path) -> None:
     result = run_program(tmp_path, str(SHELLCHECK), "--external-sources", *scripts)
     assert result.exit == 0
     assert result.out == ""
+
+
+def withdraw_delivered(home: Path, site: Path) -> CommandResult:
+    return run_target(home, "directory", "--withdraw", site, QUORUMSEAL_DELIVERED="1")
+
+
+@pytest.mark.parametrize("has_other_release", [False, True])
+@pytest.mark.slow
+def test_a_delivered_release_is_not_withdrawn_from_another_directory(
+    tmp_path: Path, site: Path, files: list[Path], has_other_release: bool
+) -> None:
+    other = tmp_path / "other"
+    other.mkdir()
+    assert run_target(tmp_path, "directory", site, *files).exit == 0
+    if has_other_release:
+        assert run_target(tmp_path, "directory", other, *files, version="2.0.0").exit == 0
+
+    for _ in range(2):
+        failed = withdraw_delivered(tmp_path, other)
+        assert failed.exit == 1
+        assert f"{other}/widget/.1.0.0.delivered" in failed.err
+    assert contents(site) == DELIVERED
+
+    assert withdraw_delivered(tmp_path, site).exit == 0
+    assert contents(site) == {}
+
+
+@pytest.mark.slow
+def test_a_release_that_was_removed_by_hand_counts_as_withdrawn_where_its_marker_is(
+    tmp_path: Path, site: Path, files: list[Path]
+) -> None:
+    assert run_target(tmp_path, "directory", site, *files).exit == 0
+    shutil.rmtree(site / "widget/1.0.0")
+    assert withdraw_delivered(tmp_path, site).exit == 0
+
+    shutil.rmtree(site / "widget")
+    assert withdraw_delivered(tmp_path, site).exit == 1
+    (site / "widget/.1.0.0.delivered").mkdir(parents=True)
+    assert withdraw_delivered(tmp_path, site).exit == 0
+
+
+@pytest.mark.slow
+def test_the_withdrawal_of_a_release_without_a_marker_can_be_repeated(tmp_path: Path, site: Path) -> None:
+    write(site, DELIVERED)
+    for _ in range(2):
+        assert withdraw_delivered(tmp_path, site).exit == 0
+        assert contents(site) == {}
+
+
+@pytest.mark.slow
+def test_a_marker_that_cannot_be_created_does_not_prevent_a_withdrawal(tmp_path: Path, site: Path) -> None:
+    write(site, DELIVERED | {"widget/.1.0.0.delivered": "a file"})
+    assert withdraw_delivered(tmp_path, site).exit == 0
+    assert not (site / "widget/1.0.0").exists()
+
+
+@pytest.mark.slow
+def test_a_release_that_was_never_delivered_needs_no_marker(tmp_path: Path, site: Path) -> None:
+    result = run_target(tmp_path, "directory", "--withdraw", site)
+    assert result.exit == 0
+    assert "There is nothing to remove" in result.out
+    assert list(site.iterdir()) == []

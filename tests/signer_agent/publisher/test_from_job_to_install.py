@@ -126,7 +126,7 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
             "The revoked widget 1.0.0 is withdrawn from widget-npm",
             "The revoked widget 1.0.0 is withdrawn from widget-downloads",
         )
-        assert list((site / "widget").iterdir()) == []
+        assert [path.name for path in (site / "widget").iterdir()] == [".1.0.0.delivered"]
         assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]
         assert registry.install(tmp_path / "after", "npm", "@acme/widget") == "0.9.0"
 

@@ -192,6 +192,55 @@ def test_a_refused_release_is_not_retried_and_needs_no_withdrawal_by_hand(site: 
     assert site.outcomes(request) == "started refused"
 
 
+def test_every_withdrawal_is_told_whether_the_release_was_delivered(site: PublisherHarness) -> None:
+    report = 'echo "$QUORUMSEAL_VERSION ${QUORUMSEAL_DELIVERED-never}" >>"$0"'
+    site.configure(withdraw=f"{report}; exit 1")
+    request = site.release()
+    site.work()
+    site.release(action="revoke")
+    assert site.work() == ["1.0 1"]
+
+    site.configure(withdraw=report)
+    site.restart()
+    assert site.work() == ["1.0 1"]
+    assert site.outcomes(request) == "started delivered not-withdrawn withdrawn"
+
+    site.release("2.0")
+    site.release("2.0", action="revoke")
+    assert site.work() == ["2.0 never"]
+
+
+@pytest.mark.parametrize("argument", ["--withdraw", "quorumseal-target directory --withdraw /srv/downloads"])
+def test_a_command_that_has_withdraw_is_refused(site: PublisherHarness, argument: str) -> None:
+    commands = TargetCommands(command=("true", argument))
+    site.home.write_settings(replace(site.home.read_settings(), publish={"index": commands}))
+    request = site.release()
+
+    site.work()
+
+    assert site.outcomes(request) == "refused"
+    assert "Remove --withdraw from the target's command" in site.text
+    result, *_ = doctor_checks._examine_publisher(site.agents.synced("pub"))
+    assert result.severity is Severity.CRITICAL
+    assert result.message == "The target index cannot deliver, because its command has --withdraw"
+
+
+def test_a_command_that_has_withdraw_does_not_check_a_submitted_upload(site: PublisherHarness) -> None:
+    site.configure("exit 75")
+    request = site.release()
+    site.work()
+
+    site.configure("true --withdraw")
+    site.restart()
+    site.work()
+    assert site.outcomes(request) == "started submitted"
+
+    site.configure("true")
+    site.restart()
+    site.work()
+    assert site.outcomes(request) == "started submitted delivered"
+
+
 def test_a_revoked_release_is_withdrawn_even_if_no_receipt_shows_an_upload(site: PublisherHarness) -> None:
     """An intruder on the publisher can upload without a receipt."""
     request = site.release()
