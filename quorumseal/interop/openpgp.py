@@ -5,7 +5,8 @@ The packets are built here, so that any key that makes plain Ed25519 or ECDSA si
 """
 
 import hashlib
-from base64 import b64encode
+from base64 import b64decode, b64encode
+from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
@@ -44,6 +45,22 @@ def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
 def armor_certificate(certificate: bytes) -> bytes:
     """Return a certificate as text, which ``gpg --import`` can read but ``gpgv`` cannot."""
     return _armor("PUBLIC KEY BLOCK", certificate)
+
+
+def is_certificate_of(data: bytes, key: PublicKey, name: str) -> bool:
+    """Return whether ``data`` is only a certificate that this module wrote for a key, in binary or as text.
+
+    The signature is not compared, because ECDSA makes a different one each time.
+    """
+    with suppress(ValueError):
+        decoded = b64decode(b"".join(data.splitlines()[2:-2]))
+        if armor_certificate(decoded) == data:
+            data = decoded
+
+    start = _packet(_PUBLIC_KEY, _public_key(key)) + _packet(_USER_ID, name.encode())
+    signature_packet = data[len(start) :]
+    has_one_more_packet = len(signature_packet) == 3 + int.from_bytes(signature_packet[1:3])
+    return data.startswith(start) and has_one_more_packet
 
 
 def openpgp_signature(message: bytes, key: PrivateKey, at: datetime) -> bytes:

@@ -15,7 +15,12 @@ from typing import Final
 from urllib.parse import quote
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.interop.openpgp import armor_certificate, openpgp_certificate, openpgp_signature
+from quorumseal.interop.openpgp import (
+    armor_certificate,
+    is_certificate_of,
+    openpgp_certificate,
+    openpgp_signature,
+)
 from quorumseal.interop.openssh import allowed_signer, ssh_signature
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import IN_TOTO, Subject, read_file, write_file
@@ -135,13 +140,29 @@ def public_files(organization: str, key: PrivateKey) -> dict[str, bytes]:
 
     These files are never published with a release, because an attacker could replace key and signatures.
     """
-    certificate = openpgp_certificate(key, f"{organization} releases")
+    certificate = openpgp_certificate(key, _user_id(organization))
     return {
         f"{organization}.pem": key.public.to_pem(),
         f"{organization}.ssh": allowed_signer(key.public, organization),
         f"{organization}.asc": armor_certificate(certificate),
         f"{organization}.gpg": certificate,
     }
+
+
+def public_file_names(organization: str) -> list[str]:
+    """Return the names of the files that ``public_files`` returns for any key."""
+    return [f"{organization}.{suffix}" for suffix in ("pem", "ssh", "asc", "gpg")]
+
+
+def is_public_file(data: bytes, organization: str, key: PublicKey) -> bool:
+    """Return whether ``data`` is one of this key's public files, and contains nothing else."""
+    if data.strip() in (key.to_pem().strip(), allowed_signer(key, organization).strip()):
+        return True
+    return is_certificate_of(data, key, _user_id(organization))
+
+
+def _user_id(organization: str) -> str:
+    return f"{organization} releases"
 
 
 def _write(

@@ -30,7 +30,8 @@ from quorumseal.statements.attachments import Attachment
 from quorumseal.system.files import open_regular_file, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 
-FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v2"}\n'
+TRANSFER_FILE_TYPE: Final = "https://quorumseal.dev/parcel/v2"
+FIRST_LINE: Final = canonical_json({"_type": TRANSFER_FILE_TYPE}) + b"\n"
 _LAST_LINE: Final = b'{"item":"end"}\n'
 _MAX_LINE_BYTES: Final = 32 << 20
 MAX_SPLIT_VIEW_LEAVES: Final = 500_000

@@ -32,6 +32,7 @@ from quorumseal.release_key.signing_conditions import MAX_STATUS_AGE, check_may_
 from quorumseal.release_key.signing_protocol import SignRequest, SignResponse
 from quorumseal.rules.bundle_verification import verify_whole_release
 from quorumseal.system.files import open_regular_file, read_bytes, replace_file
+from quorumseal.system.output_files import not_replaceable_error, read_existing
 
 STATE_FILE_NAME: Final = "memory.json"
 KEY_NAME: Final = "release.key"
@@ -50,7 +51,11 @@ class SigningHostState(Document):
 
 def create_host_state(directory: Path, trust: TrustFile) -> None:
     """Create the signing host's state file and lock file in ``directory``, pinning the given trust file."""
-    replace_file(str(directory / _LOCK_NAME), b"")
+    lock = str(directory / _LOCK_NAME)
+    if read_existing(lock):
+        raise not_replaceable_error(lock, "an empty lock file")
+
+    replace_file(lock, b"")
     replace_file(str(directory / STATE_FILE_NAME), write_file(SigningHostState(trust=trust)))
 
 

@@ -24,6 +24,7 @@ from quorumseal.release_key.signing_protocol import SignResponse as Signed
 from tests.harness.documents import MINUTE
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
+from tests.harness.other_files import OTHER_FILES, PRIVATE_KEY
 from tests.harness.process_org import CommandResult
 from tests.keys import ssh
 from tests.release_key.harness import RULES
@@ -64,6 +65,58 @@ def test_repeating_create_keeps_the_key_and_the_state_of_the_signing_host(run: R
     assert json.loads(seen)["trust"]["oldest_policy"]
     assert run(CREATE).json["release_key"] == setup
     assert Path("quorumseal-release-key/memory.json").read_bytes() == seen
+
+
+def key_directory_contents() -> dict[str, bytes]:
+    return {path.name: path.read_bytes() for path in Path("quorumseal-release-key").iterdir()}
+
+
+def check_create_keeps(run: Run, name: str, options: str = "") -> None:
+    before = key_directory_contents()
+
+    refused = run(f"{CREATE} {options}")
+
+    assert refused.exit == 2
+    assert f"/{name} was not replaced" in refused.text
+    assert key_directory_contents() == before
+
+
+@pytest.mark.parametrize("name", ["acme.pem", "acme.ssh", "acme.asc", "acme.gpg"])
+def test_create_replaces_a_public_file_only_if_it_has_nothing_but_the_same_key(run: Run, name: str) -> None:
+    run(CREATE)
+    run(f"{CREATE} --directory other")
+    file = Path("quorumseal-release-key", name)
+
+    for contents in *OTHER_FILES.values(), file.read_bytes() + PRIVATE_KEY, Path("other", name).read_bytes():
+        file.write_bytes(contents)
+        check_create_keeps(run, name)
+
+
+def test_create_keeps_the_private_key_that_it_is_given(run: Run) -> None:
+    run(CREATE)
+    Path("quorumseal-release-key/release.key").replace("quorumseal-release-key/acme.pem")
+    check_create_keeps(run, "acme.pem", "--key quorumseal-release-key/acme.pem")
+
+
+def test_create_makes_no_new_key_beside_the_public_files_of_a_lost_one(run: Run) -> None:
+    run(CREATE)
+    Path("quorumseal-release-key/release.key").unlink()
+    check_create_keeps(run, "acme.pem")
+
+
+def test_create_keeps_a_key_that_has_the_name_of_the_lock_file(run: Run) -> None:
+    Path("quorumseal-release-key").mkdir(mode=0o700)
+    Path("quorumseal-release-key/lock").write_bytes(PRIVATE_KEY)
+    check_create_keeps(run, "lock")
+
+
+@pytest.mark.slow
+def test_create_can_be_repeated_with_a_key_whose_signatures_differ_each_time(
+    run: Run, tmp_path: Path
+) -> None:
+    key = ssh.make_key(tmp_path / "key", "ecdsa", "")
+    for _ in range(2):
+        assert run(f"{CREATE} --key {key}").exit == 0
 
 
 def test_sign_refuses_a_break_glass_release_with_an_explanation_and_no_output(run: Run) -> None:

@@ -67,6 +67,19 @@ def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], me
 
 
 @pytest.mark.slow
+def test_doctor_names_a_publish_directory_that_belongs_to_someone_else() -> None:
+    set_up_with_log()
+    status = (DIRECTORY / "published/status.json").absolute()
+    status.parent.mkdir(exist_ok=True)
+    status.write_text('{"service": "ok"}')
+    message = f"{status}, because that file belongs to another organization or program"
+
+    assert sum(message in complaint for complaint in complaints(exit_code=3)) == 1
+    with running(settings()):
+        assert sum(message in complaint for complaint in complaints(exit_code=3)) == 1
+
+
+@pytest.mark.slow
 def test_doctor_suggests_restore_when_the_database_is_missing() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()

@@ -16,6 +16,7 @@ from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import secret
+from tests.harness.other_files import PRIVATE_KEY, status_of_another_organization
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 pytestmark = pytest.mark.slow
@@ -114,6 +115,49 @@ def test_a_failing_publish_directory_is_retried_and_does_not_block_the_others(
         assert len(bundle_writer.get_published(asked.digest).places) == 2
     shutil.rmtree(tmp_path / "good")
     assert [Path(place).parent.name for place in bundle_writer.get_published(asked.digest).places] == ["bad"]
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_key", [True, False])
+def test_a_directory_that_belongs_to_someone_else_is_kept_and_holds_up_no_revocation_elsewhere(
+    db_org: DatabaseOrg, tmp_path: Path, caplog: pytest.LogCaptureFixture, is_key: bool
+) -> None:
+    contents = PRIVATE_KEY if is_key else status_of_another_organization()
+    taken = tmp_path / "taken/status.json"
+    taken.parent.mkdir()
+    taken.write_bytes(contents)
+    db_org.release()
+    db_org.release(action="revoke")
+
+    with publishing(db_org, taken.parent, tmp_path / "own") as bundle_writer:
+        published = bundle_writer.get_published(None)
+        assert open_status(published.status, db_org.trust).revocations
+        assert published.places == (f"{tmp_path}/own/status.json",)
+        assert [error.code_and_cause for error in bundle_writer.obstacles()] == [
+            "publication.failed occupied"
+        ]
+        eventually(lambda: str(taken) in caplog.text)
+        assert taken.read_bytes() == contents
+        assert list(taken.parent.iterdir()) == [taken]
+
+        taken.unlink()
+        eventually(lambda: not bundle_writer.obstacles())
+        assert taken.read_bytes() == published.status
+
+
+@on_sqlite
+@pytest.mark.parametrize("size", [0, 1000, None])
+def test_a_status_file_from_an_earlier_log_is_replaced_even_if_it_is_truncated(
+    db_org: DatabaseOrg, tmp_path: Path, size: int | None
+) -> None:
+    db_org.release()
+    PublishDirectory(tmp_path / "web").replace("status.json", db_org.status_file()[:size])
+    db_org.change(log=witnessed_log(origin="log.acme.example/2"))
+    db_org.release("2.0")
+
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        published = bundle_writer.get_published(None)
+    assert (tmp_path / "web/status.json").read_bytes() == published.status
 
 
 @on_sqlite
