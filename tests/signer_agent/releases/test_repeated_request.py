@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, Subject
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import sign_payload
@@ -378,19 +378,40 @@ def test_the_line_is_absent_if_a_later_cutoff_has_restored_a_baseline(people: Cl
 
 
 @pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, duration=HOUR)))
-@pytest.mark.parametrize("expires", ["before the earlier request", "after it"])
-def test_the_line_is_absent_if_a_hold_has_expired_since_the_earlier_request(
-    people: CliOrg, expires: str
+@pytest.mark.parametrize(
+    ("hold_age", "has_line"),
+    [(HOUR + MAX_CLOCK_SKEW, True), (HOUR + MAX_CLOCK_SKEW / 2, False), (timedelta(0), False)],
+    ids=["expired before the request", "expired only by the coordinator's clock", "expired after it"],
+)
+def test_the_line_is_absent_if_a_hold_may_have_expired_since_the_earlier_request(
+    people: CliOrg, hold_age: timedelta, has_line: bool
 ) -> None:
     org = people.org
     release_two_versions(org)
     org.release("0.9", "hold")
-    if expires == "before the earlier request":
-        org.wait(HOUR)
+    org.wait(hold_age)
     approve_first(people)  # The organization's clock is hours behind, so the hold has expired by now.
 
     assert baseline_of(people, repeat(people)) == "0.9"
-    assert (APPROVED_BEFORE not in review(people)) == (expires == "after it")
+    assert (APPROVED_BEFORE in review(people)) is has_line
+
+
+def test_the_line_is_absent_if_a_release_got_its_cosignatures_after_the_earlier_request(
+    people: CliOrg,
+) -> None:
+    org = people.org
+    org.release("0.8")
+    unwitnessed = org.submit_request(version="0.9")
+    org.approve(unwitnessed)
+    org.wait(org.settings.veto_window)
+    assert not people.ceremony_states("0.9")[0].is_witnessed
+
+    approve_first(people)
+    org.cosign_checkpoint()
+    repeat(people)
+
+    assert people.ceremony_states("0.9")[0].is_witnessed
+    assert APPROVED_BEFORE not in review(people)
 
 
 @pytest.mark.policy(log=witnessed_log(threshold=3))
