@@ -223,7 +223,7 @@ def _draft(file: Path) -> Iterator[Path]:
             reason = "the disk is full"
 
         next_step = "Check that the directory exists, has free space, and is writable."
-        raise _unusable(f"cannot write to {file.parent}: {reason}", next_step) from None
+        raise _unusable(f"cannot write to {shell_quote(str(file.parent))}: {reason}", next_step) from None
 
 
 def _unusable(reason: str, next_step: str) -> UserFacingError:

@@ -131,7 +131,7 @@ def test_piped_output_fits_the_users_terminal_and_80_columns(terminal_columns: i
         "import fcntl, sys, termios\n"
         "from quorumseal.terminal.layout import detect_output_style\n"
         f"fcntl.ioctl({theirs}, termios.TIOCSCTTY, 0)\n"
-        "print(detect_output_style(sys.stdout, {}).width)"
+        "print(detect_output_style(sys.stdout, {'COLUMNS': '200'}).width)"
     )
     try:
         printed = subprocess.check_output(
