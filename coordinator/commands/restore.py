@@ -251,9 +251,7 @@ def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
     except QuorumsealError as error:
         if error.code == "root.not_pinned":
             reason = f"{description} belongs to another organization"
-            next_step = (
-                f"Replace it with the status.json of {trust.organization}, and run this command again."
-            )
+            next_step = f"Move that file away, and try again with the status.json of {trust.organization}."
             raise UserFacingError("backup.unusable", reason, next_step) from None
         raise _damaged(description) from None
 
@@ -290,6 +288,6 @@ def _damaged(description: str) -> UserFacingError:
     return UserFacingError(
         "backup.unusable",
         f"{description} is damaged, or is not a status file",
-        "Replace it with the status.json that your users download, and run this command again. "
-        "If no intact copy is left, delete the file instead.",
+        "Move that file away, and run this command again. If an intact copy is left, put the status.json "
+        "that your users download in its place first.",
     )

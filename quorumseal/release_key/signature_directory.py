@@ -13,6 +13,11 @@ from quorumseal.system.files import on_os_error
 from quorumseal.terminal.untrusted_text import shell_quote
 
 
+def signature_directory_of(parent: str, release: str) -> Path:
+    """Return the path of a release's signature directory, given the directory that contains its bundle."""
+    return Path(parent, f"{release}.{DIRECTORY}")
+
+
 def write_signature_files(parent: str, release: str, files: Mapping[str, bytes]) -> str | None:
     """Replace a release's signature directory, or delete the directory if there are no files.
 
@@ -24,7 +29,7 @@ def write_signature_files(parent: str, release: str, files: Mapping[str, bytes])
     Returns:
         The path of the directory, or None if there are no files.
     """
-    directory = Path(parent, f"{release}.{DIRECTORY}")
+    directory = signature_directory_of(parent, release)
     if files or os.path.lexists(directory):
         problem = f"{shell_quote(str(directory))} cannot be written"
         with on_os_error(problem, "Check the disk space and permissions."):

@@ -34,6 +34,10 @@ def roots_of(org: InMemoryOrg) -> tuple[str, ...]:
         pytest.param(lambda data: data[: data.index(b"}") + 1], id="truncated after a brace"),
         pytest.param(lambda data: bytes(len(data)), id="zeroed"),
         pytest.param(lambda data: bytes(512) + data[512:], id="first block zeroed"),
+        pytest.param(lambda data: bytes(len(data) - 400) + data[-400:], id="all but the end zeroed"),
+        pytest.param(
+            lambda data: json.dumps(dict(reversed(json.loads(data).items()))).encode(), id="reordered"
+        ),
         pytest.param(lambda data: b"\xff" * 512 + data[512:], id="first block overwritten"),
         pytest.param(lambda data: data + b"more", id="extended"),
         pytest.param(lambda data: data.replace(b"file/v1", b"file/v2")[:-1], id="another version"),

@@ -33,7 +33,7 @@ def check_refused(people: CliOrg, line: str, file: Path, contents: bytes) -> Non
 
     refused = people.refused("alice", line, exit_code=2)
 
-    assert f"{file} was not replaced" in refused.text
+    assert refused.mentions(f"{file} was not replaced")
     assert "Choose another name" in refused.text
     assert file.read_bytes() == contents
     assert list(file.parent.iterdir()) == [file]
@@ -72,3 +72,14 @@ def test_a_log_export_does_not_replace_a_veto_that_was_signed_offline(
     file = directory / "signed.transfer"
     write_transfer_file(str(file), [SignedItem(envelope=people.org.signed_veto())])
     check_refused(people, f"fetch --log {file}", file, file.read_bytes())
+
+
+@pytest.mark.parametrize("name", ["widget@1.0.quorumseal.json", "widget@1.0.signatures"])
+def test_fetch_keeps_a_file_that_has_the_name_of_an_output_however_the_directory_is_spelled(
+    people: CliOrg, directory: Path, name: str
+) -> None:
+    (directory / name).write_bytes(b"a key")
+
+    people.refused("alice", f"fetch widget@1.0 --to {directory}/new/..", exit_code=2)
+
+    assert (directory / name).read_bytes() == b"a key"
