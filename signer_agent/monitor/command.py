@@ -17,6 +17,7 @@ from quorumseal.system.files import replace_file
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from signer_agent.context import open_agent_context
+from signer_agent.home.home import AgentHome
 from signer_agent.monitor.advice import draw_finding
 from signer_agent.monitor.check import Report, open_monitor
 from signer_agent.monitor.findings import Finding, Row, Status, subject_of
@@ -67,7 +68,7 @@ def run(options: Options) -> int:
     else:
         _draw(report, screen)
         if any(row.status is Status.UNAPPROVED for row in report.rows):
-            accept = f"quorumseal monitor{context.agent.home.option} --accept"
+            accept = f"quorumseal monitor{AgentHome.find(options.home).option} --accept"
             screen.line()
             screen.command("To acknowledge an incident:", f"{accept} --label bad")
             screen.command("If these items are legitimate:", f"{accept} --label kept")

@@ -163,6 +163,7 @@ def test_a_local_file_with_the_wrong_hash_is_not_shown_in_the_diff(people: CliOr
 def test_answering_d_at_the_approval_prompt_shows_the_diff_without_signing(people: CliOrg) -> None:
     ask_for_next(people)
     shown = people.refused("bob", "approve widget@1.1", "d", "", exit_code=3).text
+    shown = shown.replace(" + ┆ ", "")  # The diff wraps the long line of the manifest.
     assert re.search(r"(?s)Approve widget 1.1.*\+ │ .*node setup.js.*Approve widget 1.1", shown)
     assert people.signers("1.1") == []
     people.run("bob", "approve widget@1.1", "d", "yes", "Our own helper.")

@@ -120,13 +120,19 @@ def test_a_running_wait_reports_each_new_approval_once_and_only_at_a_terminal(
 
 
 @pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
-@pytest.mark.parametrize("to", ["", "--to 'new directory'"])
+@pytest.mark.parametrize("to", ["", "--to new/directory"])
 def test_fetch_prints_a_verify_command_that_succeeds(
     people: CliOrg, action: str, waits: int, to: str
 ) -> None:
     people.org.release(action=action)
     people.run("bob", "wait widget@1.0", exit_code=waits)
     assert "is widget 1.0" in people.paste("bob", people.run("bob", f"fetch widget@1.0 {to}")).text
+
+
+def test_the_verify_command_of_fetch_has_placeholders_for_paths_that_need_quotes(people: CliOrg) -> None:
+    people.org.release()
+    command = people.run("bob", "fetch widget@1.0 --to 'new directory'").out.splitlines()[-1]
+    assert command.endswith("--product widget --version 1.0 --bundle FILE --status FILE")
 
 
 def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:

@@ -33,7 +33,7 @@ def check_refused(people: CliOrg, line: str, file: Path, contents: bytes) -> Non
 
     refused = people.refused("alice", line, exit_code=2)
 
-    assert refused.mentions(f"{file} was not replaced")
+    assert f"{file} was not replaced" in refused.text
     assert "Choose another name" in refused.text
     assert file.read_bytes() == contents
     assert list(file.parent.iterdir()) == [file]
