@@ -22,6 +22,7 @@ diff cannot show, and asks ``installers`` which of the files that control an ins
 the findings are merged so that each code appears once, which prevents a flood of trivial findings from
 displacing an important one. Separately, ``evidence`` evaluates the reports that the requester attached,
 ``sbom`` compares the components that SBOMs list, and ``diff`` shows the changed lines on request.
+``broken_builds`` adds warnings about honest accidents, which are no part of the promise.
 
 During the second stage, a finding is still an ``Observation``, whose details are fields instead of text.
 

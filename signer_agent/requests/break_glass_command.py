@@ -37,6 +37,7 @@ from signer_agent.releases.release_argument import (
 from signer_agent.releases.unfinished_uploads import finishing_request
 from signer_agent.replica.descriptions import describe_request
 from signer_agent.replica.errors import explain
+from signer_agent.requests.build_warnings import check_build_accepted
 from signer_agent.requests.drafts import (
     MAX_READING_TIME,
     RequestDraft,
@@ -343,13 +344,14 @@ def _ask_for_consent(
     context: CommandContext, review: Review, regular: Review | None, options: Options, *, approves: bool
 ) -> _Consent:
     """Ask the user to confirm a new emergency, together with any approvals that they can give."""
+    choices = ApprovalOptions.of(options)
     if not approves:
         context.screen.line()
+        check_build_accepted(context, review, choices)
         context.screen.line("Request the emergency release?")
         confirm(yes=options.yes)
         return _Consent()
 
-    choices = ApprovalOptions.of(options)
     emergency_approval = draft_emergency_approval(context, review, choices)
     regular_approval = draft_regular_approval(context, review, regular, choices)
 

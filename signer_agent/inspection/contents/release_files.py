@@ -70,6 +70,28 @@ def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
     return {name: earlier for name, earlier in pairs.items() if _is_same_kind(name, earlier.name)}
 
 
+def guess_renamed_files(inputs: InspectionInput, pairs: Mapping[str, LocalFile]) -> dict[str, LocalFile]:
+    """Pair the files that ``match_artifacts`` left over, if each is the only one with its extension.
+
+    A wrong guess could hide a change, so the result may be used only to notice a broken build.
+    """
+    old_by_extension = defaultdict[str, list[LocalFile]](list)
+    for file in list_unpaired_earlier_files(inputs, pairs):
+        old_by_extension[_extension_of(file.name)].append(file)
+
+    new_by_extension = defaultdict[str, list[LocalFile]](list)
+    for file in list_files(inputs.artifacts):
+        if file.name not in pairs:
+            new_by_extension[_extension_of(file.name)].append(file)
+
+    guesses = {}
+    for extension, new in new_by_extension.items():
+        old = old_by_extension[extension]
+        if len(old) == len(new) == 1:
+            guesses[new[0].name] = old[0]
+    return guesses
+
+
 def _is_same_kind(name: str, other: str) -> bool:
     """SBOMs and Maven metadata have their own rules, so text must not count as reviewed across kinds."""
     return is_sbom(name) == is_sbom(other) and is_maven_metadata(name) == is_maven_metadata(other)

@@ -15,6 +15,7 @@ from typing import Final
 
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import open_regular_file
+from signer_agent.inspection.broken_builds.release_checks import check_package
 from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
@@ -131,9 +132,7 @@ def compare_inventories(
     old: Inventory | None, new: Inventory, versions: Versions, *, until: float
 ) -> list[Observation]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
-    file_count = len(new.files) + (len(old.files) if old else 0)
-    seconds = _BASE_COMPARING_SECONDS + file_count // _MIN_COMPARED_FILES_PER_SECOND
-
+    seconds = _seconds_to_compare(old, new)
     compare = partial(_compare, old, new, versions)
     answer = run_sandboxed(compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=seconds, until=until)
     try:
@@ -144,3 +143,23 @@ def compare_inventories(
 
 def _compare(old: Inventory | None, new: Inventory, versions: Versions) -> bytes:
     return write_observations(find_changes(old, new, versions))
+
+
+def check_build(name: str, old: Inventory | None, new: Inventory, *, until: float) -> list[Observation]:
+    """Run ``check_package`` in a sandbox of its own, so that its failure affects no other finding."""
+    seconds = _seconds_to_compare(old, new)
+    check = partial(_check_build, name, old, new)
+    answer = run_sandboxed(check, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=seconds, until=until)
+    try:
+        return read_observations(answer)
+    except ValueError:
+        return []
+
+
+def _check_build(name: str, old: Inventory | None, new: Inventory) -> bytes:
+    return write_observations(check_package(name, old, new))
+
+
+def _seconds_to_compare(old: Inventory | None, new: Inventory) -> int:
+    file_count = len(new.files) + (len(old.files) if old else 0)
+    return _BASE_COMPARING_SECONDS + file_count // _MIN_COMPARED_FILES_PER_SECOND

@@ -18,6 +18,7 @@ _CODE_SUFFIX: Final = re.compile(
     r"[cm]?[jt]sx?|pyw?|sh|bash|rb|pl|php|ps1|bat|cmd|lua|go|rs|java|kt|c|cc|cpp|h|m4"
 )
 _TEST: Final = re.compile(r"(?:^|/)(?:tests?|__tests__)/")
+_AUXILIARY: Final = re.compile(r"(?:^|/)(?:\.[^/]*|tests?|__tests__|docs?|examples?|benchmarks?|scripts)/")
 _DOCUMENTATION: Final = re.compile(r"-(?:javadoc|groovydoc|scaladoc|docs?)\.(?:jar|zip|tgz|tar\.\w+)\Z")
 _MAX_COMMENT_BYTES: Final = 200
 _COMMENT: Final = re.compile(rb"\n[ \t]*(?:#|//|/?\*+[^\"'`\n]*$|\"\"\"[A-Z][^\"'`\n]*$)[^\n]*$|<\w+$")
@@ -34,6 +35,11 @@ def is_code(name: str) -> bool:
 def is_test(name: str) -> bool:
     """Return whether a file is in a test directory. Tests often contain URLs that are never contacted."""
     return _TEST.search(name) is not None
+
+
+def is_auxiliary(name: str) -> bool:
+    """Return whether a file is in a hidden directory, or in one for tests, examples, or the like."""
+    return _AUXILIARY.search(name) is not None
 
 
 def is_documentation(artifact: str) -> bool:

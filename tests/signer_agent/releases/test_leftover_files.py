@@ -2,8 +2,8 @@
 """Tests that a request names the files of another version at once, and lets honest releases through."""
 
 import pytest
-
 from signer_agent.requests.leftover_files import find_leftovers
+
 from tests.harness.cli_org import CliOrg
 
 ACCEPT = "--accept-warnings other-version"

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Collects what the rules in ``broken_builds`` need to know about the contents of a package's files.
+
+An inventory does not keep those contents, so they are scanned while the package is read. The scans use only
+patterns on bytes, and not Python's parser, so their results are the same on every version of Python.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from signer_agent.inspection.formats.source_code import is_auxiliary
+from signer_agent.inspection.inventory import BuildClues
+
+MAX_IMPORTS: Final = 200_000
+"""The limit for the import statements of a wheel. If a wheel has more, none of them is recorded."""
+MAX_IMPORTED_MODULES: Final = 20_000
+_MAX_NAME_CHARS: Final = 200
+
+_WINDOWS_SCRIPT: Final = re.compile(rb"#![^\n]{0,500}\r\n")
+_PEM_LABEL: Final = re.compile(rb"-----BEGIN ([^\n-]{0,60})")
+_PUBLIC_LABELS: Final = (b"CERTIFICATE", b"PUBLIC KEY", b"PUBLIC KEY BLOCK", b"CRL")
+_LIBRARY_DIRECTORY: Final = re.compile(r"\A[^/]*\.data/(?:purelib|platlib)/")
+_IMPORT: Final = re.compile(rb"\n(?:from ([\w.]{1,200}) import\b|import ([\w., ]{1,200})(?![\w., ]))")
+"""Matches an unindented import. An indented one may be conditional, or may run only in a function."""
+_TRIPLE_QUOTES: Final = (b'"""', b"'''")
+
+
+class ClueCollector:
+    """Accumulates the ``BuildClues`` of one artifact."""
+
+    def __init__(self, *, is_wheel: bool) -> None:
+        self._is_wheel = is_wheel
+        self._windows_scripts = set[str]()
+        self._certificates = set[str]()
+        self._imports = dict[str, str]()
+        self._import_count = 0
+
+    def scan(self, name: str, contents: bytes) -> None:
+        """Examine the whole contents of one file."""
+        if _WINDOWS_SCRIPT.match(contents):
+            self._windows_scripts.add(name)
+        if name.endswith((".pem", ".key")) and _has_only_certificates(contents):
+            self._certificates.add(name)
+
+        is_module = self._is_wheel and name.endswith(".py") and len(name) <= _MAX_NAME_CHARS
+        if is_module and not is_auxiliary(name):
+            self._add_imports(without_library_directory(name), contents)
+
+    def _add_imports(self, name: str, contents: bytes) -> None:
+        packages = name.split("/")[:-1]
+        for statement, is_in_string in _find_imports(contents):
+            self._import_count += 1
+            if self._has_too_many_imports:
+                return
+            if not is_in_string:
+                for module in _list_submodules(statement, packages):
+                    self._imports.setdefault(module, name)
+
+    @property
+    def _has_too_many_imports(self) -> bool:
+        return self._import_count > MAX_IMPORTS or len(self._imports) > MAX_IMPORTED_MODULES
+
+    def finish(self, installed_names: Mapping[str, str]) -> BuildClues:
+        """Return the clues, given the name that each file in the archive has in the inventory."""
+        return BuildClues(
+            windows_scripts=frozenset(installed_names[name] for name in self._windows_scripts),
+            certificates=frozenset(installed_names[name] for name in self._certificates),
+            imports={} if self._has_too_many_imports else self._imports,
+        )
+
+
+def without_library_directory(name: str) -> str:
+    """Return where a wheel's file is installed, if it is below ``purelib`` or ``platlib``."""
+    return _LIBRARY_DIRECTORY.sub("", name)
+
+
+def _has_only_certificates(contents: bytes) -> bool:
+    labels = {match[1] for match in _PEM_LABEL.finditer(contents)}
+    return bool(labels) and all(label.endswith(_PUBLIC_LABELS) for label in labels)
+
+
+def _find_imports(contents: bytes) -> Iterator[tuple[re.Match[bytes], bool]]:
+    """Yield each line that looks like an import, and whether it seems to be inside a long string."""
+    source = b"\n" + contents
+    quotes = 0
+    counted = 0
+    for statement in _IMPORT.finditer(source):
+        quotes += sum(source.count(quote, counted, statement.start()) for quote in _TRIPLE_QUOTES)
+        counted = statement.start()
+        yield statement, quotes % 2 == 1
+
+
+def _list_submodules(statement: re.Match[bytes], packages: list[str]) -> Iterator[str]:
+    """Yield the absolute names that a statement imports, except for top-level modules.
+
+    In ``from a.b import c``, only ``a.b`` counts, because ``c`` need not be a module.
+    """
+    listed = (statement[1] or statement[2]).decode()
+    for item in listed.split(","):
+        module = item.strip().partition(" ")[0]  # The rest is "as NAME".
+        relative_name = module.lstrip(".")
+
+        if level := len(module) - len(relative_name):
+            if level > len(packages) or not relative_name:
+                continue
+            module = ".".join([*packages[: len(packages) - level + 1], relative_name])
+        if "." in module.rstrip("."):
+            yield module
