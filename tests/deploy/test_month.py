@@ -204,13 +204,15 @@ def fetch_the_permanent_bundle(month: Month) -> None:
 def request_during_an_outage(month: Month) -> None:
     month.advance_to("01-20 10:00")
     files = month.build("frank", "2.2.0")
-    requesting = month.start("frank", f"request widget@2.2.0 {files} --reason 'Modern packaging.'")
+    command = f"request widget@2.2.0 {files} --reason 'Modern packaging.'"
+    requesting = month.start("frank", command)
     assert requesting.wait_for_prompt()
     month.team.stop()
     interrupted = requesting.finish("yes", exit_code=7)
 
     month.team.serve()
-    month.run("frank", suggested(interrupted, "request"))
+    assert "run the same command again" in interrupted.text
+    month.run("frank", command)
     month.expect_mail({"Please review widget 2.2.0": month.everyone(but="frank")})
     for screen in approve(month, "bob heidi dan grace"):
         check_is_calm(screen)

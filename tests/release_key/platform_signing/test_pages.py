@@ -70,7 +70,7 @@ class Reader:
     def _release(self, line: str) -> None:
         """A first program brings warnings, and an rpm an alarm; the screen says how to go on."""
         asked = self.workshop.attempt(f"{line} --yes")
-        despite = asked.err.partition(" --yes --accept-warnings")[2].strip() if asked.exit else ""
+        despite = asked.err.partition("\n  --accept-warnings")[2].strip() if asked.exit else ""
         options = f"--yes --accept-warnings {despite}" if despite else "--yes"
         options = options.replace("TEXT", "'I have built it myself, from the tag.'")
         if asked.exit:
