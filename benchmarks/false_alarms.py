@@ -14,6 +14,10 @@ coordinator. A critical finding fails the run unless release_histories.py lists 
 With --images, five ordinary updates of a Python image are reviewed. The run fails if an update has a false
 alarm, or if its change begins after line 60 of the diff. This needs root, mmdebstrap, crane, and
 docker-registry.
+
+With --broken-builds, five real broken releases and 40 honest ones are compared with their predecessors. Only
+the warnings about a broken build are counted. The run fails if a broken release has none, or if more than
+2.5 percent of the honest releases have one.
 """
 
 import json
@@ -24,6 +28,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.attacks import ATTACKS, plant_edit, read_package, write_package
+from benchmarks.broken_builds import review_builds
 from benchmarks.image_histories import review_images
 from benchmarks.pairs import PAIRS, POPULAR_PAIRS, Pair, fetch_package
 from benchmarks.release_histories import replay_histories
@@ -42,10 +47,12 @@ def main() -> int:
     modes.add_argument("--attacks", action="store_true", help="review imitations of known attacks")
     modes.add_argument("--histories", action="store_true", help="review seven real release histories")
     modes.add_argument("--images", action="store_true", help="review five updates of a container image")
+    modes.add_argument("--broken-builds", action="store_true", help="count the warnings about broken builds")
     options = parser.parse_args()
-    if options.images:
+    if options.images or options.broken_builds:
+        review = review_images if options.images else review_builds
         with TemporaryDirectory() as directory:
-            return int(not review_images((options.downloads or Path(directory)).resolve(), options.only))
+            return int(not review((options.downloads or Path(directory)).resolve(), options.only))
     if options.attacks or options.histories:
         replay = _replay_attacks if options.attacks else replay_histories
         with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:

@@ -78,20 +78,18 @@ class Pair(Frozen):
     """The version numbers, under the keys "old" and "new"."""
 
 
-def _read_pairs(table: str) -> list[Pair]:
+def read_histories(table: str) -> list[Pair]:
+    """Return the pairs of neighboring versions. Each line has a kind, a name, and the versions in order."""
     return [
         Pair(kind=kind, name=name, versions={"old": old, "new": new})
-        for kind, name, old, new in map(str.split, table.strip().splitlines())
+        for kind, name, *versions in map(str.split, table.strip().splitlines())
+        for old, new in pairwise(versions)
     ]
 
 
-PAIRS = _read_pairs(_PAIRS)
+PAIRS = read_histories(_PAIRS)
 """A wide range of packages in all five formats."""
-POPULAR_PAIRS = [
-    Pair(kind=kind, name=name, versions={"old": old, "new": new})
-    for kind, name, *versions in map(str.split, _HISTORIES.strip().splitlines())
-    for old, new in pairwise(versions)
-]
+POPULAR_PAIRS = read_histories(_HISTORIES)
 """Three consecutive versions of each of 15 well-known packages."""
 
 

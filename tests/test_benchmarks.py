@@ -92,6 +92,14 @@ def test_a_real_backport_is_compared_with_its_own_series() -> None:
     assert "10 of 10 reviews have no unverified critical finding" in output
 
 
+@pytest.mark.deep("benchmarks")
+def test_a_real_wheel_without_code_is_counted_as_a_broken_build() -> None:
+    output = output_of("benchmarks.false_alarms --broken-builds --only deepmerge")
+
+    assert re.search(r"deepmerge 1\.0\.0 +lost-files", output)
+    assert "1 of 1 broken releases and 0 of 0 honest releases" in output
+
+
 @pytest.mark.deep("builders")
 @pytest.mark.timeout(1800)  # This builds two Debian systems.
 def test_ordinary_updates_of_a_real_image_are_readable_and_have_no_false_alarm() -> None:
