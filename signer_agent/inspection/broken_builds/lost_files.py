@@ -3,16 +3,17 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from quorumseal.record.finding_types import LOST_FILES
 from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 from signer_agent.inspection.file_versions import without_version
 from signer_agent.inspection.formats.source_code import is_auxiliary
 from signer_agent.inspection.inspector_runner import InspectionInput
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
-from signer_agent.inspection.observations import Observation, observe
+from signer_agent.inspection.observations import Detail, Observation, observe
 
 MIN_FILES_OF_LOST_TYPE: Final = 3
 _MAX_EXAMPLES: Final = 3
@@ -34,8 +35,10 @@ def check_release_files(inputs: InspectionInput) -> Iterator[Observation]:
     if _has_halved(len(old_names), len(new_names)):
         kept = {without_version(name, inputs.version) for name in new_names}
         lost = [name for name in old_names if without_version(name, baseline.version) not in kept]
-        problem = f"The number of release files has fallen from {len(old_names):,} to {len(new_names):,}"
-        yield _report(problem, lost)
+        details = [_describe_counts(old_names, new_names), *_list_examples(lost)]
+        yield observe(
+            Severity.WARNING, LOST_FILES, "The release has lost at least half of its files", details
+        )
 
 
 def check_package_files(old: Inventory, new: Inventory) -> Iterator[Observation]:
@@ -47,14 +50,21 @@ def check_package_files(old: Inventory, new: Inventory) -> Iterator[Observation]
         if new.format is ArchiveFormat.FILE and not new_names:
             yield observe(Severity.WARNING, LOST_FILES, "The file is now empty", new.files)
         else:
-            counts = f"from {len(old_names):,} to {len(new_names):,}"
-            yield _report(f"The number of files in the package has fallen {counts}", old_names - new_names)
+            details = [_describe_counts(old_names, new_names), *_list_examples(old_names - new_names)]
+            yield observe(
+                Severity.WARNING, LOST_FILES, "A package has lost at least half of its files", details
+            )
+        return
+
+    # A source distribution has a project's development files, whose types come and go in honest releases.
+    if "PKG-INFO" in new.files:
         return
 
     remaining_types = _group_by_type(new_names).keys()
     for file_type, names in sorted(_group_by_type(old_names).items()):
         if len(names) >= MIN_FILES_OF_LOST_TYPE and file_type not in remaining_types:
-            yield _report("The package has lost every file of one type", names)
+            details = [Detail(f"*{file_type}", note=f"{len(names):,} files before"), *_list_examples(names)]
+            yield observe(Severity.WARNING, LOST_FILES, "A package has lost every file of one type", details)
 
 
 def _has_halved(before: int, after: int) -> bool:
@@ -77,9 +87,12 @@ def _group_by_type(names: Iterable[str]) -> dict[str, list[str]]:
     return groups
 
 
-def _report(problem: str, lost: Iterable[str]) -> Observation:
-    """Return a warning with a few examples. Users would miss tests and documentation least."""
-    examples = sorted(lost, key=lambda name: (is_auxiliary(name), name.startswith("."), name))
-    return observe(
-        Severity.WARNING, LOST_FILES, f"{problem}. The lost files include", examples[:_MAX_EXAMPLES]
-    )
+def _describe_counts(old_names: Collection[str], new_names: Collection[str]) -> Detail:
+    """The counts are a detail, so that the warnings of several packages can share one message."""
+    return Detail(f"{count_text(len(old_names), 'file')} before, and {len(new_names):,} now")
+
+
+def _list_examples(lost: Iterable[str]) -> list[Detail]:
+    """Return a few of the lost files. Users would miss tests and documentation least."""
+    ordered = sorted(lost, key=lambda name: (is_auxiliary(name), name.startswith("."), name))
+    return [Detail(name, note="lost") for name in ordered[:_MAX_EXAMPLES]]

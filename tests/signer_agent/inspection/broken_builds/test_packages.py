@@ -16,7 +16,7 @@ from signer_agent.inspection.formats import build_clues
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import Baseline, LocalFile
 from tests.harness.documents import START
-from tests.signer_agent.inspection.archives import npm, wheel
+from tests.signer_agent.inspection.archives import npm, source_distribution, wheel
 from tests.signer_agent.inspection.samples import local, read, sample, write_versions
 
 type Files = Mapping[str, str | bytes]
@@ -52,7 +52,9 @@ def test_a_package_with_at_most_half_of_its_files_gets_a_warning(remaining: int,
 
 def test_empty_files_and_generated_metadata_do_not_make_up_for_lost_files() -> None:
     padding = several("widget-1.0.dist-info/{}.txt", 9) | dict.fromkeys(several("widget/{}.py", 2), "")
-    assert check_wheel(padding, several("widget/{}.py", 2)) == {"lost-files": ("widget/0.py", "widget/1.py")}
+    assert check_wheel(padding, several("widget/{}.py", 2)) == {
+        "lost-files": ("3 files before, and 1 now", "widget/0.py (lost)", "widget/1.py (lost)")
+    }
 
 
 def test_a_plain_file_that_has_become_empty_gets_a_warning() -> None:
@@ -75,7 +77,16 @@ def test_a_package_that_has_lost_every_file_of_one_type_gets_a_warning(
 ) -> None:
     kept = several("src/{}.ts", 9)
     found = check("widget.tgz", package(kept | several(lost, count)), package(kept))
-    assert found == ({"lost-files": tuple(several(lost, count))} if warns else {})
+
+    file_type = lost.rpartition("}")[2]
+    details = (f"*{file_type} (3 files before)", *(f"{name} (lost)" for name in several(lost, count)))
+    assert found == ({"lost-files": details} if warns else {})
+
+
+def test_a_source_distribution_may_lose_a_type_of_file() -> None:
+    kept = several("widget/{}.py", 9)
+    old = source_distribution("1.0", kept | several("requirements/{}.in", 3))
+    assert check("widget.tar.gz", old, source_distribution("1.1", kept)) == {}
 
 
 @pytest.mark.parametrize(
@@ -235,7 +246,10 @@ def review(old: list[LocalFile], new: list[LocalFile]) -> list[Finding]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("platforms", "lost"), [("ab", ("widget-1.0-c", "widget-1.0-d")), ("abc", None)])
+@pytest.mark.parametrize(
+    ("platforms", "lost"),
+    [("ab", ("4 files before, and 2 now", "widget-1.0-c (lost)", "widget-1.0-d (lost)")), ("abc", None)],
+)
 def test_a_release_with_at_most_half_of_its_files_gets_a_warning(
     tmp_path: Path, platforms: str, lost: tuple[str, ...] | None
 ) -> None:
@@ -255,7 +269,8 @@ def test_a_renamed_package_is_still_compared_and_its_warning_comes_first(tmp_pat
 
     first, *others = review(old, new)
 
-    assert first.message.startswith("The number of files in the package has fallen from 6 to 1")
+    assert first.message == "A package has lost at least half of its files"
+    assert first.details[0] == "new-1.1.whl: 6 files before, and 1 now"
     assert "new-artifact" in {finding.code for finding in others}
 
 
@@ -292,4 +307,4 @@ def test_compare_reports_a_broken_package(
     paths = write_versions(tmp_path, package(several("dist/{}.js", 3)), package({}))
 
     assert main(["compare", *paths, *options]) == 3
-    assert "The number of files in the package has fallen from 4 to 1" in capsys.readouterr().out
+    assert "│ 4 files before, and 1 now" in capsys.readouterr().out
