@@ -24,12 +24,17 @@ _ENDINGS_BY_FIELD: Final = {
 _MAX_PATH_CHARS: Final = 1_000
 
 
-def find_absent_files(package: Inventory) -> dict[str, str]:
-    """Map each path that the manifest names, and that the package lacks, to a note about its field."""
+def find_absent_files(package: Inventory) -> dict[str, str] | None:
+    """Map each absent path that the manifest names to its field, or return None if it cannot be read."""
     manifest = read_manifest(package.texts.get("package.json", ""))
+    if not manifest and "package.json" in package.files:
+        return None
 
     absent: dict[str, str] = {}
     for field, endings in _ENDINGS_BY_FIELD.items():
+        if endings is _DECLARATION_ENDINGS and "typesVersions" in manifest:
+            continue  # That field sends TypeScript to other files.
+
         for path in _list_paths(manifest.get(field)):
             is_pattern = field == "exports" and ("*" in path or path.endswith("/"))
             exists = any(_normalize(path + ending) in package.files for ending in endings)
@@ -53,7 +58,8 @@ def _list_paths(value: object) -> Iterator[str]:
     pending = [value]
     while pending:
         match pending.pop():
-            case str(path) if 0 < len(path) <= _MAX_PATH_CHARS:
+            # A URL names no file, and its login would not be masked once it was normalized.
+            case str(path) if 0 < len(path) <= _MAX_PATH_CHARS and "://" not in path:
                 yield path
             case dict(members):
                 pending.extend(members.values())

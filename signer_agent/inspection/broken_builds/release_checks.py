@@ -47,6 +47,8 @@ def _check_references(name: str, old: Inventory, new: Inventory) -> Iterator[Obs
     """Warn about each absent file that the package refers to, unless the previous version had that gap."""
     old_gaps = _find_gaps(name, old)
     new_gaps = _find_gaps(name, new)
+    if old_gaps is None or new_gaps is None:
+        return
 
     details = [Detail(absent, note=new_gaps[absent]) for absent in sorted(new_gaps.keys() - old_gaps.keys())]
     if details:
@@ -55,7 +57,7 @@ def _check_references(name: str, old: Inventory, new: Inventory) -> Iterator[Obs
         )
 
 
-def _find_gaps(name: str, package: Inventory) -> Mapping[str, str]:
+def _find_gaps(name: str, package: Inventory) -> Mapping[str, str] | None:
     if name.endswith(".whl"):
         return wheel.find_absent_modules(package)
     # Other archives can have a package.json too, but they often hold source code that has yet to be built.

@@ -7,6 +7,7 @@ from typing import Final
 
 from quorumseal.record.finding_types import SECRET_NAME
 from quorumseal.record.severity import Severity
+from signer_agent.inspection.formats.plain_text import MAX_FILE_BYTES
 from signer_agent.inspection.formats.source_code import is_test
 from signer_agent.inspection.inventory import Inventory
 from signer_agent.inspection.observations import Observation, observe
@@ -15,7 +16,7 @@ USUAL_SECRET: Final = re.compile(
     r"\.env(?:[.-].*)?|\.npmrc|\.pypirc|\.netrc|\.git-credentials|id_(?:rsa|ecdsa|ed25519)|.*\.(?:pem|key)"
 )
 """Matches the last part of a path."""
-_TEMPLATE_ENDINGS: Final = ("example", "sample", "template", ".dist")
+_TEMPLATE_ENDINGS: Final = ("example", "sample", "template", ".dist", ".d.ts")
 
 
 def check_secret_names(old: Inventory, new: Inventory) -> Iterator[Observation]:
@@ -26,8 +27,11 @@ def check_secret_names(old: Inventory, new: Inventory) -> Iterator[Observation]:
 
 
 def _may_be_secret(name: str, package: Inventory) -> bool:
-    if not USUAL_SECRET.fullmatch(name.rpartition("/")[2]) or name.endswith(_TEMPLATE_ENDINGS):
+    if not USUAL_SECRET.fullmatch(name.rpartition("/")[2]):
+        return False
+    if name.endswith(_TEMPLATE_ENDINGS) or is_test(name.lower()):
         return False
 
-    is_empty = package.files[name].size == 0
-    return not (is_empty or is_test(name) or name in package.clues.certificates)
+    # A larger file was not scanned, so it may hold only certificates.
+    has_known_contents = 0 < package.files[name].size <= MAX_FILE_BYTES
+    return has_known_contents and name not in package.clues.certificates

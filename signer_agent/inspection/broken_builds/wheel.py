@@ -51,8 +51,11 @@ class _Modules:
         return True
 
 
-def find_absent_modules(wheel: Inventory) -> dict[str, str]:
-    """Map each module that the wheel needs and lacks to a note about what needs it."""
+def find_absent_modules(wheel: Inventory) -> dict[str, str] | None:
+    """Map each module that the wheel needs and lacks to what needs it, or return None if that is unknown."""
+    if wheel.clues.imports is None:
+        return None
+
     modules = _Modules(wheel)
 
     absent = {}

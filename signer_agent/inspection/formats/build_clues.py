@@ -12,16 +12,16 @@ from typing import Final
 from signer_agent.inspection.formats.source_code import is_auxiliary
 from signer_agent.inspection.inventory import BuildClues
 
-MAX_IMPORTS: Final = 200_000
-"""The limit for the import statements of a wheel. If a wheel has more, none of them is recorded."""
-MAX_IMPORTED_MODULES: Final = 20_000
+MAX_SCANNED_BYTES: Final = 64 << 20
+MAX_IMPORTS: Final = 50_000
+"""The scans use the reader's time, so they stop at either limit instead of making the package unreadable."""
 _MAX_NAME_CHARS: Final = 200
 
 _WINDOWS_SCRIPT: Final = re.compile(rb"#![^\n]{0,500}\r\n")
 _PEM_LABEL: Final = re.compile(rb"-----BEGIN ([^\n-]{0,60})")
 _PUBLIC_LABELS: Final = (b"CERTIFICATE", b"PUBLIC KEY", b"PUBLIC KEY BLOCK", b"CRL")
 _LIBRARY_DIRECTORY: Final = re.compile(r"\A[^/]*\.data/(?:purelib|platlib)/")
-_IMPORT: Final = re.compile(rb"\n(?:from ([\w.]{1,200}) import\b|import ([\w., ]{1,200})(?![\w., ]))")
+_IMPORT: Final = re.compile(rb"\n(?:from ([\w.]{1,200}+) import\b|import ([\w., ]{1,200}+)(?![\w., ]))")
 """Matches an unindented import. An indented one may be conditional, or may run only in a function."""
 _TRIPLE_QUOTES: Final = (b'"""', b"'''")
 
@@ -35,38 +35,45 @@ class ClueCollector:
         self._certificates = set[str]()
         self._imports = dict[str, str]()
         self._import_count = 0
+        self._scanned_bytes = 0
 
     def scan(self, name: str, contents: bytes) -> None:
         """Examine the whole contents of one file."""
         if _WINDOWS_SCRIPT.match(contents):
             self._windows_scripts.add(name)
-        if name.endswith((".pem", ".key")) and _has_only_certificates(contents):
-            self._certificates.add(name)
+
+        if name.endswith((".pem", ".key")):
+            self._scanned_bytes += len(contents)
+            # A file that is not scanned gets the benefit of the doubt.
+            if self._is_exhausted or _has_only_certificates(contents):
+                self._certificates.add(name)
 
         is_module = self._is_wheel and name.endswith(".py") and len(name) <= _MAX_NAME_CHARS
         if is_module and not is_auxiliary(name):
-            self._add_imports(without_library_directory(name), contents)
+            self._scanned_bytes += len(contents)
+            if not self._is_exhausted:
+                self._add_imports(without_library_directory(name), contents)
 
     def _add_imports(self, name: str, contents: bytes) -> None:
         packages = name.split("/")[:-1]
         for statement, is_in_string in _find_imports(contents):
-            self._import_count += 1
-            if self._has_too_many_imports:
+            self._import_count += 1 + statement[0].count(b",")
+            if self._is_exhausted:
                 return
             if not is_in_string:
                 for module in _list_submodules(statement, packages):
                     self._imports.setdefault(module, name)
 
     @property
-    def _has_too_many_imports(self) -> bool:
-        return self._import_count > MAX_IMPORTS or len(self._imports) > MAX_IMPORTED_MODULES
+    def _is_exhausted(self) -> bool:
+        return self._import_count > MAX_IMPORTS or self._scanned_bytes > MAX_SCANNED_BYTES
 
     def finish(self, installed_names: Mapping[str, str]) -> BuildClues:
         """Return the clues, given the name that each file in the archive has in the inventory."""
         return BuildClues(
             windows_scripts=frozenset(installed_names[name] for name in self._windows_scripts),
             certificates=frozenset(installed_names[name] for name in self._certificates),
-            imports={} if self._has_too_many_imports else self._imports,
+            imports=None if self._is_exhausted else self._imports,
         )
 
 

@@ -57,6 +57,7 @@ def test_a_file_with_another_version_after_a_known_prefix_is_named(old: str, ver
         ("1.0 tool-1.0.jar", "2.0-rc1 tool-2.0.jar"),
         ("1.0-jre tool-1.0-jre.jar", "1.1-jre tool-1.1-jre.jar"),
         ("1.0 tool-1.0.jar", "1.1-SNAPSHOT tool-1.1-SNAPSHOT.jar"),
+        ("1.0 tool-1.0-snapshotter.zip", "1.1 tool-1.1-snapshotter.zip"),
         ("1.0 dirty-equals-1.0.zip", "1.1 dirty-equals-1.1.zip"),
         ("2027.1 core-3.1.zip zlib-1.3.zip", "2027.2 core-3.2.zip zlib-1.3.zip"),
         ("", "1.0 widget-1.0.zip zlib-1.3.zip"),

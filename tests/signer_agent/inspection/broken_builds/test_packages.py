@@ -120,6 +120,8 @@ def test_a_path_in_an_npm_manifest_must_exist_unless_the_baseline_lacked_it_too(
     [
         '{"exports": {"./*": "./dist/*.js", "./a/": "./a/"}}',
         '{"main": "", "bin": 7}',
+        '{"main": "https://bob:token@acme.example/a.js"}',
+        '{"types": "a", "typesVersions": {}}',
         '{"main": "a.js"',
         "[]",
     ],
@@ -191,10 +193,21 @@ def test_an_import_that_need_not_find_a_module_in_the_wheel_gets_no_warning(file
     assert check_wheel(files) == {}
 
 
-def test_a_wheel_with_too_many_imports_gets_no_warning(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(build_clues, "MAX_IMPORTS", 2)
-    assert check_wheel({"widget/a.py": "import widget.absent\n" * 2})
-    assert not check_wheel({"widget/a.py": "import widget.absent\n" * 3})
+@pytest.mark.parametrize(("limit", "value"), [("MAX_IMPORTS", 2), ("MAX_SCANNED_BYTES", 60)])
+def test_a_wheel_that_is_too_large_to_scan_gets_no_warning_and_causes_none_in_the_next_release(
+    monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+) -> None:
+    monkeypatch.setattr(build_clues, limit, value)
+    small = {"widget/a.py": "import widget.absent, os\n"}
+    large = {"widget/a.py": "import widget.absent, os, importlib.resources\n"}
+
+    assert check_wheel(small)
+    assert not check_wheel(large)
+    assert not check_wheel(small, large)
+
+
+def test_no_gap_is_new_if_the_previous_manifest_is_unreadable() -> None:
+    assert check("widget.tgz", npm({"package.json": "{"}), package({}, main="absent.js")) == {}
 
 
 @pytest.mark.parametrize(
@@ -223,6 +236,7 @@ def test_an_npm_command_must_not_have_a_windows_line_ending_after_its_interprete
         ("widget/server.pem", CERTIFICATE + PRIVATE_KEY, True),
         ("widget/roots.pem", CERTIFICATE * 2, False),
         ("widget/.env", "", False),
+        ("widget/.env.d.ts", "declare const token: string", False),
         ("widget/.env.example", "TOKEN=", False),
         ("widget/tests/server.key", PRIVATE_KEY, False),
     ],
