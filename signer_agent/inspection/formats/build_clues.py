@@ -23,7 +23,6 @@ _PUBLIC_LABELS: Final = (b"CERTIFICATE", b"PUBLIC KEY", b"PUBLIC KEY BLOCK", b"C
 _LIBRARY_DIRECTORY: Final = re.compile(r"\A[^/]*\.data/(?:purelib|platlib)/")
 _IMPORT: Final = re.compile(rb"\n(?:from ([\w.]{1,200}+) import\b|import ([\w., ]{1,200}+)(?![\w., ]))")
 """Matches an unindented import. An indented one may be conditional, or may run only in a function."""
-_TRIPLE_QUOTES: Final = (b'"""', b"'''")
 
 
 class ClueCollector:
@@ -34,6 +33,7 @@ class ClueCollector:
         self._windows_scripts = set[str]()
         self._certificates = set[str]()
         self._imports = dict[str, str]()
+        self._resolved = set[bytes]()
         self._import_count = 0
         self._scanned_bytes = 0
 
@@ -60,9 +60,14 @@ class ClueCollector:
             self._import_count += 1 + statement[0].count(b",")
             if self._is_exhausted:
                 return
-            if not is_in_string:
-                for module in _list_submodules(statement, packages):
-                    self._imports.setdefault(module, name)
+            # Most modules of a package repeat the same imports, which need to be resolved only once.
+            if is_in_string or statement[0] in self._resolved:
+                continue
+
+            for module in _list_submodules(statement, packages):
+                self._imports.setdefault(module, name)
+            if not statement[0].startswith(b"\nfrom ."):
+                self._resolved.add(statement[0])
 
     @property
     def _is_exhausted(self) -> bool:
@@ -93,8 +98,9 @@ def _find_imports(contents: bytes) -> Iterator[tuple[re.Match[bytes], bool]]:
     quotes = 0
     counted = 0
     for statement in _IMPORT.finditer(source):
-        quotes += sum(source.count(quote, counted, statement.start()) for quote in _TRIPLE_QUOTES)
-        counted = statement.start()
+        skipped = source[counted : statement.start()]
+        quotes += skipped.count(b'"""') + skipped.count(b"'''")
+        counted = statement.end()
         yield statement, quotes % 2 == 1
 
 
