@@ -28,7 +28,7 @@ def check_build_accepted(context: CommandContext, review: Review, options: Appro
     raise UserFacingError(
         "review.warnings",
         "Nothing was signed or uploaded, because the build may be broken, and --yes does not accept warnings",
-        "Correct the files or the version. To request them anyway, run the same command again with:",
+        "Correct the mistake. To request these files anyway, run the same command again with:",
         command=f"--accept-warnings {','.join(unaccepted)}",
     )
 

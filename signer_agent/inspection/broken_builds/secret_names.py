@@ -7,6 +7,7 @@ from typing import Final
 
 from quorumseal.record.finding_types import SECRET_NAME
 from quorumseal.record.severity import Severity
+from signer_agent.inspection.formats.build_clues import PEM_ENDINGS
 from signer_agent.inspection.formats.plain_text import MAX_FILE_BYTES
 from signer_agent.inspection.formats.source_code import is_test
 from signer_agent.inspection.inventory import Inventory
@@ -32,6 +33,7 @@ def _may_be_secret(name: str, package: Inventory) -> bool:
     if name.endswith(_TEMPLATE_ENDINGS) or is_test(name.lower()):
         return False
 
-    # A larger file was not scanned, so it may hold only certificates.
-    has_known_contents = 0 < package.files[name].size <= MAX_FILE_BYTES
-    return has_known_contents and name not in package.clues.certificates
+    size = package.files[name].size
+    if name.endswith(PEM_ENDINGS) and size > MAX_FILE_BYTES:
+        return False  # It was too large to scan, so it may hold only certificates.
+    return size > 0 and name not in package.clues.certificates

@@ -15,6 +15,7 @@ from signer_agent.inspection.inventory import BuildClues
 MAX_SCANNED_BYTES: Final = 64 << 20
 MAX_IMPORTS: Final = 50_000
 """The scans use the reader's time, so they stop at either limit instead of making the package unreadable."""
+PEM_ENDINGS: Final = (".pem", ".key")
 _MAX_NAME_CHARS: Final = 200
 
 _WINDOWS_SCRIPT: Final = re.compile(rb"#![^\n]{0,500}\r\n")
@@ -42,10 +43,10 @@ class ClueCollector:
         if _WINDOWS_SCRIPT.match(contents):
             self._windows_scripts.add(name)
 
-        if name.endswith((".pem", ".key")):
+        if name.endswith(PEM_ENDINGS):
             self._scanned_bytes += len(contents)
             # A file that is not scanned gets the benefit of the doubt.
-            if self._is_exhausted or _has_only_certificates(contents):
+            if self._scanned_bytes > MAX_SCANNED_BYTES or _has_only_certificates(contents):
                 self._certificates.add(name)
 
         is_module = self._is_wheel and name.endswith(".py") and len(name) <= _MAX_NAME_CHARS

@@ -206,6 +206,14 @@ def test_a_wheel_that_is_too_large_to_scan_gets_no_warning_and_causes_none_in_th
     assert not check_wheel(small, large)
 
 
+def test_a_private_key_is_named_even_if_the_wheel_has_too_many_imports(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(build_clues, "MAX_IMPORTS", 0)
+    files = {"widget/a.py": "import os\n", "widget/id.pem": PRIVATE_KEY}
+    assert check_wheel(files) == {"secret-name": ("widget/id.pem",)}
+
+
 def test_no_gap_is_new_if_the_previous_manifest_is_unreadable() -> None:
     assert check("widget.tgz", npm({"package.json": "{"}), package({}, main="absent.js")) == {}
 
