@@ -90,7 +90,7 @@ def codes_in_source() -> set[str]:
         for text in texts
         if re.search(r"finding_types|inspection\.(findings|observations)|^class Finding", text, re.MULTILINE)
     ]
-    constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"$', "\n".join(texts)))
+    constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"(?:  #.*)?$', "\n".join(texts)))
     page = (PROJECT / "quorumseal/pages/phone/findings.js").read_text()
     codes = set(re.findall(r"makeFinding\('([a-z-]+)'", page))
     for expression in (node for text in texts for node in code_expressions(ast.parse(text))):

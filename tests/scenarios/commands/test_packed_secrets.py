@@ -77,7 +77,7 @@ def test_the_secrets_of_a_vetoed_release_are_only_in_its_files_and_in_local_diff
         for name in "bob", "carol":
             team.run(name, "approve widget@1.0 --yes")
 
-        accept = "--yes --accept-warnings controlling-file,changed-settings"
+        accept = "--yes --accept-warnings controlling-file,changed-settings,secret-name"
         requested = team.run("alice", f"request widget@1.1 {build(team, '1.1', PACKED)} {image}:1.1 {accept}")
         reviewed = team.run("carol", "review widget@1.1")
         diff = team.run("carol", "review widget@1.1 --diff")

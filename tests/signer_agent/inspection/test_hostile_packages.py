@@ -127,7 +127,9 @@ def test_approve_with_yes_refuses_a_hostile_update_but_signs_the_honest_one(
         log = people.org.release if version == "1.0" else people.org.submit_request
         log(version=version, artifacts=(subject(name, data),))
 
-    people.run("bob", "approve widget@1.1 --yes")
+    # The Debian packages of these cases have no version inside, so the honest update has the same bytes.
+    accept = "--accept-warnings other-version" if case.suffix == ".deb" else ""
+    people.run("bob", f"approve widget@1.1 --yes {accept}")
     answer = people.refused("bob", "approve widget@1.2 --yes")
 
     assert answer.code == "review.warnings"

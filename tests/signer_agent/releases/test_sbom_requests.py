@@ -69,7 +69,7 @@ def test_the_text_of_an_earlier_sbom_does_not_count_as_reviewed_in_a_script(peop
     people.run("alice", "approve widget@1.1-with.cdx.json --yes")
 
     people.build(script, "install-1.2")
-    people.run("rita", "request widget@1.2 install-1.2 --yes")
+    people.run("rita", "request widget@1.2 install-1.2 --yes --accept-warnings other-version")
     assert "$(echo hidden)" in people.run("alice", "review widget@1.2 --diff", exit_code=None).text
 
 
