@@ -244,10 +244,28 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
     people.run("alice", "review widget@1.0 --evidence-to saved", exit_code=2)
 
 
+def test_a_rejection_names_someone_who_has_approved_but_not_someone_whose_key_is_blocked(
+    people: CliOrg,
+) -> None:
+    people.org.approve(people.org.submit_request(), "carol")
+    people.org.block("dan", "alice bob")
+
+    assert "ask carol to veto it" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
+
+
+def test_declining_to_approve_suggests_a_rejection_that_works(people: CliOrg) -> None:
+    people.run("rita", START)
+    declined = people.refused("carol", APPROVE, "")
+
+    assert declined.code == "prompt.declined"
+    assert "You vetoed widget 1.0" in people.paste("carol", declined, "yes").text
+
+
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
     screen = people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
     assert "You cannot veto widget 1.0, so others can still approve it." in screen
+    assert "To stop it, ask carol or dan to veto it." in screen
     people.refused(
         "alice",
         f"reject widget@1.0 --reason Flaky --yes --request {people.ceremony_states()[0].request.digest}",
