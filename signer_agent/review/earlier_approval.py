@@ -8,14 +8,14 @@ signed for these files. Names prove nothing, because administrators can list the
 
 from collections.abc import Iterator
 
-from quorumseal.kernel.policy import Action
+from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.record.finding_types import NOT_APPROVED_BY_YOU, Finding, unchecked, warning
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.version_conflicts import has_same_terms, is_outdated_for_release_key
 from quorumseal.statements.notes import Unreadable
-from quorumseal.statements.policy_settings import settings_of
+from quorumseal.statements.policy_settings import published_images, require_settings, settings_of
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.releases.release_history import approved_releases
@@ -44,13 +44,19 @@ def findings_from_earlier_approval(agent: Agent, request: Request) -> Iterator[F
     if name not in agent.state.policy.persons:
         return
 
-    if not any(_has_signed_for(agent, release) for release in repeated):
-        message = f"The key of {name} never approved these files for the current source and image names"
-        yield warning(NOT_APPROVED_BY_YOU, message)
+    signed = [release for release in repeated if _has_signed(agent, release)]
+    policy = agent.state.policy
+    if any(has_same_terms(release.request, release.policy, policy) for release in signed):
+        return
+
+    message = f"The key of {name} never approved these files"
+    if signed:
+        message += f" for the current {_name_changed_terms(signed[-1], policy)}"
+    yield warning(NOT_APPROVED_BY_YOU, message)
 
 
-def _has_signed_for(agent: Agent, release: CeremonyState) -> bool:
-    """Return whether the signer's key requested or approved a release, with today's source and images."""
+def _has_signed(agent: Agent, release: CeremonyState) -> bool:
+    """Return whether the signer's key requested or approved a release, under a policy that can be read."""
     listed = agent.find_listed_key(agent.state)
     if listed is None or isinstance(settings_of(release.policy), Unreadable):
         return False
@@ -58,4 +64,17 @@ def _has_signed_for(agent: Agent, release: CeremonyState) -> bool:
     _, own_key = listed
     keys = {signed.key.id for signed in release.decisions if isinstance(signed.decision, Approval)}
     keys.add(release.ceremony.request_key.id)
-    return own_key.id in keys and has_same_terms(release.request, release.policy, agent.state.policy)
+    return own_key.id in keys
+
+
+def _name_changed_terms(release: CeremonyState, policy: Policy) -> str:
+    """Name what a policy has changed since a release, such that ``has_same_terms`` is false."""
+    request = release.request
+    old_source = require_settings(release.policy).source_of(request.product)
+
+    changed = []
+    if old_source != require_settings(policy).source_of(request.product):
+        changed.append("source")
+    if published_images(request, release.policy) != published_images(request, policy):
+        changed.append("image names")
+    return " and ".join(changed) or "policy"

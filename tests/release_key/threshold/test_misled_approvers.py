@@ -87,7 +87,8 @@ def test_a_script_refuses_files_that_the_signer_approved_for_another_source(site
     org.change_settings(sources=None)
     revoke(site, "mallory", head)
     org.submit_request()
-    assert "never approved these files" in site.cli.refused("bob", "approve widget@1.0 --yes").text
+    refused = site.cli.refused("bob", "approve widget@1.0 --yes")
+    assert "never approved these files for the current source\n" in refused.out
 
 
 def test_a_release_that_outsiders_approved_does_not_hide_an_earlier_veto(site: HolderHarness) -> None:

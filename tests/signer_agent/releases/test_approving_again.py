@@ -53,6 +53,7 @@ def test_only_a_signer_who_never_approved_the_files_has_to_accept_a_warning(robb
 
     refused = robbed.refused("carol", "approve widget@2.0 --yes")
     assert STAND_IN in refused.text
+    assert "! The key of carol never approved these files\n" in refused.out
     robbed.paste("carol", refused)
 
     robbed.run("alice", "approve widget@2.0 --yes")
