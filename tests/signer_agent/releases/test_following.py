@@ -135,6 +135,11 @@ def test_the_verify_command_of_fetch_has_placeholders_for_paths_that_need_quotes
     assert command.endswith("--product widget --version 1.0 --bundle FILE --status FILE")
 
 
+def test_fetch_says_that_the_trust_file_in_its_verify_command_is_not_for_users(people: CliOrg) -> None:
+    people.org.release()
+    assert "your agent's own trust file, which is not for users" in people.run("bob", "fetch widget@1.0").text
+
+
 def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="revoke")
