@@ -62,3 +62,33 @@ def test_a_further_block_says_before_its_prompt_that_the_keys_are_already_blocke
     people.org.block("dan", "alice bob")
     screen = people.run("carol", "key block dan", "yes").text
     assert screen.startswith("○ These keys of dan are already blocked. Sign the block anyway?")
+
+
+def test_the_second_person_sees_whose_key_asked_and_a_shortened_reason_above_the_fingerprints(
+    people: CliOrg,
+) -> None:
+    people.run("alice", f"key block dan --reason 'Stolen.\n✓ Signing key{' x' * 500}' --yes")
+
+    lines = people.refused("bob", "key block dan", "").out.splitlines()
+
+    assert lines[1].startswith("  The key of alice asked for this block on ")
+    quoted = [line for line in lines if line.startswith("  │ ")]
+    assert quoted[0] == "  │ Stolen."
+    assert quoted[-1] == "  │ ⟨… more⟩"
+    assert len(quoted) == 4
+    assert lines[lines.index(quoted[-1]) + 1].startswith("  Signing key")
+
+
+@pytest.mark.parametrize("reason", ["", "--reason Stolen."], ids=["never given", "withheld"])
+def test_a_missing_reason_prevents_no_block(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, reason: str
+) -> None:
+    people.run("alice", f"key block dan {reason} --yes")
+    monkeypatch.setattr(
+        people.link, "get_attachments", Mock(side_effect=QuorumsealError("coordinator.unreachable"))
+    )
+
+    screen = people.run("bob", "key block dan --yes").text
+
+    assert "No reason is available." in screen
+    assert "The keys of dan are blocked" in screen

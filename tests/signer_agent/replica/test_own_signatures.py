@@ -162,3 +162,22 @@ def test_a_dismissal_that_cannot_be_saved_fails_and_the_warning_stays(people: Cl
 
     assert people.run("carol", "key dismiss --yes", exit_code=None).code == "home.cannot_write"
     assert count_warnings(people) == 1
+
+
+@pytest.mark.usefixtures("record")
+def test_the_alarm_advises_a_stop_only_while_a_release_with_the_signature_is_valid(people: CliOrg) -> None:
+    org = people.org
+    advice = "widget 1.0 is approved with such a signature"
+    request = org.approve(org.submit_request(), "carol")
+    assert advice not in people.run("carol", "list").text
+
+    org.approve(request, "alice")
+    alarm = people.run("carol", "list")
+    assert advice in alarm.text
+    assert "ask a colleague to revoke the release, or to put it on hold" in alarm.text
+    assert alarm.err.endswith("quorumseal hold widget@1.0 --reason TEXT\n")
+
+    org.release(action="revoke", by="alice dan")
+    after_revocation = people.run("carol", "list").text
+    assert SIGNED_ELSEWHERE in after_revocation
+    assert advice not in after_revocation
