@@ -10,5 +10,6 @@ warning to the files and lines that caused it. The result is a ``ReleaseDiff`` (
 a review. For a browser, the worker only returns data (see ``encoding``), and the agent itself writes the
 ``page``, with ``highlighting`` within lines. ``long_lines`` splits minified code for display,
 ``large_and_renamed`` finds the changes in large files and in a bundler's renamed chunks, and
-``page_budget`` limits the size of the page. ``images`` adds container images, with their settings.
+``page_budget`` limits the size of the page. ``descriptions`` finds the description in a Python package's
+metadata, which is shown last. ``images`` adds container images, with their settings.
 """

@@ -27,10 +27,12 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
 
     Files with warnings get room first, then source, and within each group the smallest files. No file can
     take more than half of the remaining room, so that it cannot push out all later ones. Large files come
-    last, because the review has not promised to show them.
+    after those, because the review has not promised to show them. The description in a Python package's
+    metadata gets room last, so that it can push out neither its own header nor any code.
     """
     change = _fit_file_list(change)
-    files = list(change.files)
+    parts = [file.split_description() for file in change.files]
+    files = [header for header, _ in parts]
     weights = [weigh_on_page(file.hunks, file.notable_pieces) for file in files]
 
     def priority(index: int) -> tuple[bool, bool, bool, bool, int]:
@@ -39,12 +41,25 @@ def fit_to_page(change: ReleaseDiff) -> ReleaseDiff:
 
     room = _MAX_WEIGHT
     omitted = []
+    descriptions = []
     for index in sorted(range(len(files)), key=priority):
-        if weights[index] <= room / 2:
-            room -= weights[index]
-        else:
+        if weights[index] > room / 2:
             omitted.append(files[index].quoted_name)
             files[index] = _omit_lines(files[index])
+            continue
+
+        room -= weights[index]
+        _, description = parts[index]
+        if description:
+            descriptions.append((weigh_on_page(description.hunks, description.notable_pieces), index))
+
+    for weight, index in sorted(descriptions):
+        if weight > room / 2:
+            omitted.append(files[index].quoted_name)
+            files[index] = replace(files[index], warnings=(*files[index].warnings, _PAGE_FULL))
+        else:
+            room -= weight
+            files[index] = change.files[index]
 
     if not omitted:
         return change
@@ -98,6 +113,7 @@ def _omit_lines(file: ChangedFile) -> ChangedFile:
     return replace(
         file,
         hunks=(),
+        description_line=None,
         notable_pieces=(),
         is_whole=False,
         unread=file.unread or "the page is full",

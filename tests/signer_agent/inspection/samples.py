@@ -12,10 +12,12 @@ from unittest.mock import patch
 import pytest
 
 from quorumseal.record.finding_types import Finding
+from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents import sandboxed_reader
 from signer_agent.inspection.contents.changed_files import ReleaseComparer
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import read_files
+from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.formats.artifact import read_artifact
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
@@ -66,6 +68,10 @@ def write_versions(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz"
 
 def change_of(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
     return read_files(write_versions(directory, old, new, suffix), comparer())
+
+
+def rows_of(change: ReleaseDiff) -> list[str]:
+    return [" ".join(row.split()) for row in draw_terminal_diff(change, OutputStyle()).splitlines()]
 
 
 def needs(program: str) -> pytest.MarkDecorator:
