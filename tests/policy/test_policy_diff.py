@@ -81,7 +81,13 @@ def test_the_diff_shows_added_changed_and_removed_rules_for_each_product() -> No
     any_two = "Requires any 2 people, who can include the requester. Anyone on the team can request it."
     found = lines(POLICY, replace(POLICY, rules=moved))
     assert [line.partition(" Old rule: ")[0] for line in found] == [
-        f"! Change the release rule for gadget. New rule: {any_two}",
+        (
+            "! Change the release rule for gadget. "
+            "New: It requires any 2 people. Old: It requires 1 approval each from engineering and security. "
+            "New: The requester's own approval counts. Old: The requester's own approval does not count. "
+            "New: Anyone on the team can request it. Old: The managers role can request it. "
+            "New: No one can veto it. Old: The security role can veto it."
+        ),
         f"! Add a release rule for new. {any_two}",
         "! Remove the revoke rule for gadget and widget.",
         f"· Remove the {emergency.action} rule for gadget.",

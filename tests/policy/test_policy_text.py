@@ -12,10 +12,11 @@ from string import Formatter
 import pytest
 
 from quorumseal import policy as governance
-from quorumseal.messages.policy_changes import CHANGE_TEMPLATES
+from quorumseal.messages.policy_changes import CHANGE_TEMPLATES, FULL_TEMPLATES
 from quorumseal.messages.policy_errors import ERROR_TEMPLATES
 from quorumseal.messages.policy_warnings import NOTICE_TEMPLATES
 
+CHANGES = {kind: template + FULL_TEMPLATES.get(kind, "") for kind, template in CHANGE_TEMPLATES.items()}
 ERRORS = {kind: " ".join(templates) for kind, templates in ERROR_TEMPLATES.items()}
 COMPUTED_KINDS = {
     "rule_added": {"products", "new"},
@@ -49,9 +50,7 @@ def reports(*functions: str) -> Iterator[tuple[str, set[str]]]:
 @pytest.mark.parametrize(
     ("templates", "reported"),
     [
-        pytest.param(
-            CHANGE_TEMPLATES, [*reports("change", "_changed"), *COMPUTED_KINDS.items()], id="changes"
-        ),
+        pytest.param(CHANGES, [*reports("change", "_changed"), *COMPUTED_KINDS.items()], id="changes"),
         pytest.param(NOTICE_TEMPLATES, [*reports("notice")], id="notices"),
         pytest.param(ERRORS, [*reports("invalid", "unworkable", "unsafe", "PolicyError")], id="errors"),
     ],

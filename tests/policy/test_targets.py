@@ -134,8 +134,10 @@ def test_adding_and_removing_a_target_are_both_marked_as_weakening() -> None:
 def test_a_change_to_any_target_field_is_displayed_and_marked_as_weakening(was: str, now: str) -> None:
     ((text, weakens),) = differences(WITH, WITH.replace(was, now))
     assert weakens is True
-    assert text.count(TARGET + " Old") == 0
-    assert text.endswith(f"Old target: {TARGET}")
+    assert text.startswith("Change the target widget-pypi for ")
+    pairs = [pair.split(" Old: ") for pair in text.split(" New: ")[1:]]
+    assert pairs
+    assert all(new != old for new, old in pairs)
 
 
 def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentials() -> None:
@@ -201,7 +203,7 @@ def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening() -> None:
     ((change, weakens),) = differences(strict, monitored + added)
     assert weakens is True
     assert change.count(text) == 1
-    assert text in change.partition("Old target")[0]
+    assert text in change.partition("Old:")[0]
     config = read_policy_config(monitored + added)
     assert read_policy_config(write_policy_config(config)) == config
     assert read_policy_config(write_policy_config(read_policy_config(strict))) == read_policy_config(strict)
