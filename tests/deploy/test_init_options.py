@@ -62,6 +62,18 @@ def test_a_publisher_gets_an_invitation_and_a_target(
     assert policy["witnesses"]["members"] == ["alice", "bob", "publisher"]
 
 
+def test_init_says_which_files_a_target_requires_and_where_to_change_that(team: ProcessOrg) -> None:
+    shown = team.run(OPERATOR, f"{INIT} {PUBLISHER}").text
+    assert "widget-pypi requires widget-{version}-*.whl and widget-{version}.tar.gz in every release" in shown
+    assert 'edit "files" in' in shown
+    assert "before you start the coordinator" in shown
+
+
+@pytest.mark.parametrize("options", ["", IMAGE_PUBLISHER])
+def test_init_mentions_no_required_files_if_no_target_has_any(team: ProcessOrg, options: str) -> None:
+    assert 'edit "files"' not in team.run(OPERATOR, f"{INIT} {options}").text
+
+
 def test_holders_are_invited_as_servers_and_are_not_witnesses_by_default(team: ProcessOrg) -> None:
     shown = team.run(OPERATOR, f"{INIT} {PUBLISHER} {HOLDERS}").text
 

@@ -5,11 +5,14 @@ tests/deploy/test_production_servers.py follows the same page on servers with sy
 """
 
 import re
+import shlex
 import shutil
+import subprocess
 from typing import Final
 
 import pytest
 
+from quorumseal.policy.policy_file_reader import read_policy_config
 from tests.docs.guide import DOCS, Guide, answer, read_examples, read_page
 from tests.harness.ports import free_port
 from tests.harness.process_org import NEW_KEY, ProcessOrg
@@ -32,6 +35,22 @@ def test_the_guide_stays_short_and_introduces_few_terms() -> None:
         *("coordinator", "publisher", "signers", "policy", "quorum", "invitations"),
         *("bundle", "status file", "witness", "log", "trust file"),
     }
+
+
+@pytest.mark.slow
+def test_the_command_for_a_project_with_only_wheels_leaves_only_the_wheel_pattern(team: ProcessOrg) -> None:
+    guide = Guide(PAGE, team)
+    computer = team.computer("coordinator")
+    (computer / "acme.toml").write_text(guide.block("toml"))
+    publisher = "--publisher 'pypi:widget https://pypi.acme.example/simple'"
+    team.run("coordinator", f"coordinator init acme --policy acme.toml {publisher}")
+
+    (command,) = re.findall(r"`as-coordinator (sed [^`]+)`", read_page(PAGE))
+    directory = computer / "quorumseal-coordinator"
+    subprocess.run(shlex.split(command), cwd=directory, check=True)
+
+    (target,) = read_policy_config((directory / "policy.toml").read_text()).settings.targets or ()
+    assert target.files == ("widget-{version}-*.whl",)
 
 
 class Rehearsal:

@@ -98,6 +98,7 @@ def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(peopl
     people.build(b"other", "other.zip")
     refused = people.refused("rita", "request widget@1.0 other.zip --yes")
     assert f"needs a file that matches {ARTIFACT}" in refused.text
+    assert "remove its pattern from the target in the policy" in refused.text
     people.force(artifacts=(subject("other.zip", b"other"),))
     assert people.refused("alice", "approve widget@1.0 --yes").code == "request.target_files"
 
