@@ -3,6 +3,7 @@
 
 import errno
 import os
+import sys
 from collections.abc import Callable, Iterator
 from datetime import timedelta
 from pathlib import Path
@@ -19,7 +20,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.statements.image_file_split import digest_text
 from quorumseal.statements.notes import Receipt
 from signer_agent.home.home import TargetCommands
-from signer_agent.publisher import delivery_attempt, publisher, write_access
+from signer_agent.publisher import delivery_attempt, publisher, upload_tools, write_access
 from signer_agent.service import doctor_checks
 from signer_agent.signing.statements import now
 from tests.harness.agents import branch_of, code_of, open_agent_factory
@@ -455,6 +456,56 @@ def test_doctor_reports_what_would_keep_a_target_from_working(site: PublisherHar
         for program in "no-such-program", os.path.relpath("/bin/sh"):
             (result,) = examine(index=TargetCommands(command=("sh",), withdraw=(program,)))
             assert result == f"The program {program} for the target index cannot be run"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "missing"),
+    [
+        (("pypi", "widget"), ["twine"]),
+        (("npm", "widget"), ["the program npm", "the program node"]),
+        (("github", "github.com/acme/widget"), ["the program gh"]),
+        (("relay", "pypi", "widget", "URL"), ["the program git", "twine"]),
+        (("relay", "npm", "widget", "URL"), ["the program git", "the program npm", "the program node"]),
+        (("signed", "/srv", "ssh host", "quorumseal-target github a/b/c"), ["the program gh"]),
+        (("signed", "/srv", "ssh host", "ssh other quorumseal-target github a/b/c"), []),
+        (("signed", "/srv", "ssh host", ""), []),
+        (("image",), []),
+        ((), []),
+    ],
+)
+@pytest.mark.parametrize("line", ["command", "withdraw"])
+def test_doctor_fails_until_the_upload_tools_of_a_shipped_command_are_installed(
+    site: PublisherHarness,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    arguments: tuple[str, ...],
+    missing: list[str],
+    line: str,
+) -> None:
+    def examine() -> list[str]:
+        results = doctor_checks._examine_publisher(site.agents.synced("pub"))
+        failures = (result.message for result in results if result.severity is Severity.CRITICAL)
+        return [message.partition(",")[0] for message in failures if " needs " in message]
+
+    programs = tmp_path / "programs"
+    programs.mkdir()
+    (programs / "quorumseal-target").touch(0o700)
+    monkeypatch.setattr(doctor_checks, "search_path", lambda: str(programs))
+    lines = {"command": ("/bin/sh",), line: ("quorumseal-target", *arguments)}
+    site.home.write_settings(replace(site.home.read_settings(), publish={"index": TargetCommands(**lines)}))
+
+    with monkeypatch.context() as without_twine:
+        without_twine.setitem(sys.modules, "twine", None)
+        assert examine() == [f"The target index needs {tool}" for tool in missing]
+
+    for program in "npm", "node", "gh", "git":
+        (programs / program).touch(0o700)
+    assert examine() == []
+
+
+def test_doctor_knows_the_programs_of_every_shipped_command() -> None:
+    scripts = Path(upload_tools.__file__).with_name("targets").glob("to_*.*")
+    assert {script.stem.removeprefix("to_") for script in scripts} == upload_tools.PROGRAMS.keys()
 
 
 @pytest.mark.parametrize(("kind", "break_glass"), [("signed", True), ("signed", False), ("directory", True)])
