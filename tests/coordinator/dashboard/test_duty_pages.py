@@ -69,3 +69,15 @@ def test_every_pending_action_has_a_row_and_a_valid_command_unless_it_is_at_a_re
     else:
         (command,) = commands
         check_suggested_commands(command)
+
+
+def test_the_approvals_of_an_interrupted_request_are_not_shown_as_progress() -> None:
+    org = org_with_findings()
+    org.approve(org.submit_request(), "carol")
+    org.change()
+
+    with showing(org) as pages:
+        front = pages.get("/releases").text
+
+    assert "Approvals must start again" in front
+    assert "1 of 1" not in front
