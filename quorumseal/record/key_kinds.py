@@ -16,8 +16,8 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.signers import Key
 
 KEY_KIND_LIMITS: Final = (
-    "Each kind of key is what the policy lists; nothing attests that a key is hardware. A software key may be"
-    " in a KMS or a token. A touch does not show that anyone read the request."
+    "The policy states which kind of key each approver has. Quorumseal cannot check whether a key is kept in"
+    " hardware, or whether its owner read the request."
 )
 _DESCRIPTIONS: Final = {
     "software-key": "software key",
