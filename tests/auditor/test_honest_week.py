@@ -148,7 +148,14 @@ def test_removing_a_product_and_adding_it_again_is_not_routine() -> None:
     org.change(rules=(replace(RELEASE, products=names("gadget")), *POLICY.rules[1:]))
     assert explained(org) == {}
     org.change(rules=(replace(RELEASE, veto=names("")), *POLICY.rules[1:]))
-    assert explained(org) == {"policies": ["alice and bob relaxed a control in the policy"]}
+    assert explained(org) == {
+        "policies": [
+            (
+                "alice and bob relaxed a control in a policy that changed the release rule for gadget "
+                "and added the release rule for widget"
+            )
+        ]
+    }
 
 
 @pytest.mark.parametrize(
