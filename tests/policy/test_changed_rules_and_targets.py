@@ -249,3 +249,9 @@ def test_every_field_that_can_differ_and_has_an_effect_has_a_sentence() -> None:
     assert field_annotations(Rule).keys() - rule_sentences(RULE).keys() == {"action", "products"}
     without_sentence = field_annotations(Target).keys() - target_sentences(TARGET).keys()
     assert without_sentence == {"name", "tags_start_requests"}
+
+
+def test_a_long_list_of_patterns_cannot_push_a_new_location_away_from_the_prompt() -> None:
+    patterns = tuple(f"{'*' * count}.whl" for count in range(60, 100))
+    text = target_change(TARGET, replace(TARGET, files=patterns, location="pypi:other"))
+    assert text.endswith("New: Its location is pypi:other. Old: Its location is pypi:widget.")
