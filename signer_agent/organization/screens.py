@@ -11,11 +11,12 @@ from quorumseal.cli.prompts import declined, is_confirmed
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.messages.first_policy import describe_first_policy
-from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_changes import describe_change
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.policy_warnings import find_warnings
 from quorumseal.policy.proposal_review import ProposalReview
+from quorumseal.policy.report_types import PolicyChange
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
@@ -70,10 +71,10 @@ def draw_review(screen: Screen, review: ProposalReview, *, if_unchanged: str) ->
     """Draw the changes in a proposal, followed by its consequences, warnings, and open questions."""
     for change in review.differences:
         if change.weakens:
-            draw = partial(screen.say, Severity.WARNING, change_text(change), indent=GAP)
+            draw = partial(_draw_change, screen, Severity.WARNING, change)
             screen.keep_in_view(draw, is_urgent=change.kind.startswith("rule_"))
         else:
-            screen.say(Severity.FACT, change_text(change), indent=GAP)
+            _draw_change(screen, Severity.FACT, change)
     if not review.differences:
         screen.say(Severity.FACT, if_unchanged, indent=GAP)
 
@@ -82,6 +83,15 @@ def draw_review(screen: Screen, review: ProposalReview, *, if_unchanged: str) ->
     draw_marked(screen, Severity.FACT, notice_texts(review.consequences))
     draw_marked(screen, Severity.WARNING, notice_texts(review.warnings))
     draw_marked(screen, Severity.UNKNOWN, notice_texts(review.unknowns))
+
+
+def _draw_change(screen: Screen, severity: Severity, change: PolicyChange) -> None:
+    heading, details = describe_change(change)
+    screen.say(severity, heading, indent=GAP)
+
+    # A long text continues to the right of its label, so that it cannot imitate another label.
+    for detail in details:
+        screen.item(detail.label, detail.text, indent=GAP * 2)
 
 
 def confirm_no_spare(*, yes: bool) -> None:

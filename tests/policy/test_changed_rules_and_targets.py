@@ -107,8 +107,7 @@ def compare(old: Policy, new: Policy) -> tuple[PolicyChange, ...]:
     return compare_policies(FIRST.root, old, FIRST.root, new)
 
 
-def entries_on_screen(old: Policy, new: Policy) -> list[str]:
-    """Draw the review, and return the text of each change as one line."""
+def screen_of(old: Policy, new: Policy) -> str:
     output = io.StringIO()
     review = ProposalReview(
         differences=compare(old, new),
@@ -121,7 +120,12 @@ def entries_on_screen(old: Policy, new: Policy) -> list[str]:
         signed_by=(),
     )
     draw_review(Screen(output), review, if_unchanged="Nothing changes.")
-    words = output.getvalue().split()
+    return output.getvalue()
+
+
+def entries_on_screen(old: Policy, new: Policy) -> list[str]:
+    """Draw the review, and return the text of each change as one line."""
+    words = screen_of(old, new).split()
     return " ".join("\n" if word in ("!", "·") else word for word in words).split("\n")
 
 
@@ -226,8 +230,8 @@ def test_a_change_that_no_sentence_shows_adds_the_full_texts_after_the_other_cha
     assert target_change(TARGET, new) == (
         "Change the target index for widget at pypi:widget. "
         'New: It needs "*". Old: It needs "a.whl" and "a.tar.gz". '
-        f"The field {name} changes from None to {value}. "
-        f"New target: {target_text(new)} Old target: {target_text(TARGET)}"
+        f"Also: The field {name} changes from None to {value}. "
+        f"In full: New target: {target_text(new)} Old target: {target_text(TARGET)}"
     )
 
 
@@ -240,8 +244,8 @@ def test_a_field_that_is_added_to_rules_later_is_not_hidden() -> None:
     text = change_text(change("rule_changed", "break-glass", products=["widget"], old=old, new=new))
     assert text.endswith(
         "New: No one can veto it. Old: The security role can veto it. "
-        r"The field bypass changes from 'nobody' to 'mallory\x1b'. "
-        f"New rule: {rule_text(new)} Old rule: {rule_text(old)}"
+        r"Also: The field bypass changes from 'nobody' to 'mallory\x1b'. "
+        f"In full: New rule: {rule_text(new)} Old rule: {rule_text(old)}"
     )
 
 
@@ -255,3 +259,9 @@ def test_a_long_list_of_patterns_cannot_push_a_new_location_away_from_the_prompt
     patterns = tuple(f"{'*' * count}.whl" for count in range(60, 100))
     text = target_change(TARGET, replace(TARGET, files=patterns, location="pypi:other"))
     assert text.endswith("New: Its location is pypi:other. Old: Its location is pypi:widget.")
+
+
+def test_the_screen_starts_each_new_and_old_value_on_a_line_of_its_own() -> None:
+    new = replace(TARGET, files=(f"{'a' * 60}.whl",), location="pypi:other")
+    _, *lines = screen_of(policy_with([RULE], TARGET), policy_with([RULE], new)).splitlines()
+    assert [line[:8].strip() for line in lines] == ["New:", "", "Old:", "New:", "Old:"]
