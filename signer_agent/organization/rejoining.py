@@ -2,7 +2,14 @@
 """The part of ``join`` that uses an invitation in an agent that already trusts an organization.
 
 Such an invitation gives the coordinator's new address, enrolls the keys again, or lets the owner replace a
-signing key whose passphrase is lost.
+signing key whose passphrase is lost. ``join_command`` calls the functions here in this order:
+
+1. ``open_agent_at`` connects to the invitation's server. The settings still name the *saved* server.
+2. ``needs_to_enroll`` decides whether the agent must send its public keys again.
+3. ``check_new_server`` and ``update_replica`` check that the server has the organization's log.
+4. ``replace_lost_key`` enrolls a new signing key, if that is what the invitation is for.
+5. ``save_settings`` saves the server, and the location of any new key.
+6. ``find_unlisted_keys`` says which keys the user must ask the administrators to add.
 
 Anyone can write an invitation, and a server at a saved address receives the member's statements, reasons, and
 files. An ordinary update of the replica proves nothing about a server, which only has to repeat the agent's
@@ -12,6 +19,30 @@ call ``Agent.sync``, which sends the outbox. The server gets only:
 * Tokens, which work at no other server.
 * The replica's last checkpoint, from which a genuine coordinator learns that it has lost entries.
 * The public keys of an agent that the policy does not list, because it must enroll before it can read.
+
+To *enroll* a key only hands it to the coordinator. It can sign once the policy *lists* it, which the
+administrators decide later. The settings therefore name two signing keys, each by its *source*, such as a
+file name. ``key`` is the older one, and ``next_key`` is its replacement, which is in one of three states:
+
+==========  ===================================================  ================
+State       Condition                                            The agent uses
+==========  ===================================================  ================
+absent      No key was ever replaced, so ``next_key`` is unset.  ``key``
+pending     The policy does not list ``next_key``.               ``key``
+taken over  The policy lists ``next_key``.                       ``next_key``
+==========  ===================================================  ================
+
+A key takes over without any change to the settings. They change only at the next replacement, which always
+sets ``next_key``. A key that has taken over then moves to ``key``, and a pending key is forgotten. For
+example, Alice replaces her key A three times, and the administrators add only B::
+
+                    key   next_key
+    She enrolls B.  A     B (pending)
+    B is listed.    A     B (taken over)
+    She enrolls C.  B     C (pending)
+    She enrolls D.  B     D (pending)      She must first agree to forget C.
+
+The *agent key* is separate from both. It identifies the agent to the coordinator, and is not replaced here.
 """
 
 import os
@@ -54,7 +85,8 @@ def check_new_server(agent: Agent) -> None:
     if not agent.has_unsaved_server:
         return
 
-    # After the download, another process could have extended the replica beyond an honest server's answer.
+    # The replica's state is read before the download. Afterward, another process could have extended the
+    # replica beyond an honest server's answer.
     state = agent.refresh()
     with _explaining_refusal(agent), reading_whole_log(agent) as served:
         if served.state is None:
@@ -109,8 +141,9 @@ def save_settings(agent: Agent, screen: Screen) -> None:
 
 
 def is_listed(agent: Agent) -> bool:
-    """Return whether the policy in the replica lists this agent."""
-    # Only the IDs are compared, because "key rotate" adds a second key before the policy lists it.
+    """Return whether the policy in the replica lists this agent's agent key."""
+    # "key rotate" can add a post-quantum second key to the agent key before the policy lists that addition.
+    # The key's ID stays the same, so only the IDs are compared.
     listed = keyring_of(agent.state.policy).agents.get(agent.settings.name)
     return listed is not None and listed.id == agent.agent_key.public.id
 
@@ -129,17 +162,24 @@ def needs_to_enroll(agent: Agent) -> bool:
 def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
     """Return the signing key and the agent key if the administrators still have to add either of them."""
     settings = agent.settings
+
+    # A replacement is pending.
     new = find_key(settings.next_key) if settings.next_key else None
     if new is not None and new not in keyring_of(agent.state.policy).keys_of(settings.name):
         return new, Key.of(agent.agent_key.public)
 
+    # Otherwise, only a signer who is new to the policy has keys to add. An auditor has no signing key.
     if settings.key is None or is_listed(agent):
         return None
     return own_keys(agent)
 
 
 def find_pending_key_source(agent: Agent) -> str | None:
-    """Return the ``next_key`` setting, unless the policy is known to list that key."""
+    """Return ``next_key`` if it is pending, or None if it is absent or has taken over.
+
+    A key that cannot be read, such as one on an unplugged token, counts as pending. The caller then asks the
+    user before it forgets that key.
+    """
     source = agent.settings.next_key
     listed = keyring_of(agent.state.policy).keys_of(agent.settings.name)
     if source is None or find_key(source) in listed:
@@ -148,7 +188,7 @@ def find_pending_key_source(agent: Agent) -> str | None:
 
 
 def warn_of_pending_key(source: str, screen: Screen) -> None:
-    """Name the key that the ``next_key`` setting is about to lose."""
+    """Name the pending key that another replacement would forget. ``key rotate`` uses this too."""
     screen.say(Severity.WARNING, "You already have a new key that is waiting for the administrators.")
     screen.command("If you continue, your agent forgets that key:", shell_quote(source))
 
@@ -156,19 +196,25 @@ def warn_of_pending_key(source: str, screen: Screen) -> None:
 def replace_lost_key(
     agent: Agent, invitation: Invitation, choice: KeyOptions, screen: Screen, *, yes: bool
 ) -> None:
-    """Enroll a new signing key with the same agent key. The old key stays in use until the policy changes."""
+    """Enroll a new signing key with the same agent key, and make it the pending ``next_key``.
+
+    This changes only ``agent.settings``, which the caller saves. The new key's file is named after the
+    invitation, so that an interrupted run finds the same key again.
+    """
     from quorumseal.rpc.grpc_client import fetch_needs_signing_key
 
     settings = agent.settings
     file = agent.home.directory / f"signing-{invitation.key.public.id[-8:]}.key"
 
-    # This finds an expired invitation before the prompts. An interrupted run may have used it already.
+    # 1. Fail before the prompts if the invitation is used or has expired. The call's answer does not matter.
+    # If the file exists, an interrupted run may have used the invitation, and must be able to continue.
     if not (agent.is_air_gapped or os.path.lexists(file)):
         fetch_needs_signing_key(invitation, agent.server.certificate)
 
     screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
 
-    # Anyone with a copy of the log can forge an invitation, which must not silently undo a key rotation.
+    # 2. Ask before forgetting a pending key. Anyone with a copy of the log can forge an invitation, which
+    # must not silently undo a key rotation.
     pending = find_pending_key_source(agent)
     new_source = choice.source or str(file)
     if pending is not None and pending != new_source:
@@ -176,12 +222,14 @@ def replace_lost_key(
         if not yes and not is_confirmed("replace that key"):
             raise declined()
 
+    # 3. Create or unlock the new key, and enroll it. If the coordinator refuses, the new files are deleted.
     with undoing_refused_enrollment(agent.home, invitation, f"{file.name} *.second.key"):
         choice = replace(choice, passphrase_file=settings.passphrase_file)
         chosen = choose_key(choice, file, screen, yes=yes)
         new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
         enroll(agent, invitation, new_key)
 
+    # 4. Keep the key that the agent uses now as ``key``, as in the module's example.
     has_taken_over = settings.next_key is not None and pending is None
     current = settings.next_key if has_taken_over else settings.key
     agent.settings = replace(settings, key=current, next_key=chosen.source)
