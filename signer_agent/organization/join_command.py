@@ -62,8 +62,13 @@ from signer_agent.organization.enrollment import (
     record_enrollment,
     undoing_refused_enrollment,
 )
-from signer_agent.organization.introductions import SentCode, draw_reply, reply_of, split_invitation
-from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
+from signer_agent.organization.introductions import draw_reply, reply_of, split_invitation
+from signer_agent.organization.join_confirmation import (
+    JoinConfirmation,
+    SentCode,
+    check_any_code,
+    check_code_of_policy,
+)
 from signer_agent.organization.join_recovery import follow_recovery
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_policy_context
@@ -204,16 +209,15 @@ def _join_first_time(
     if invitation is not None:  # Until this is recorded, a refusal restores the directory.
         record_enrollment(agent, invitation)
 
-    code = options.code
-    inviter = None
-    if sent is not None and code is None and not options.yes:
-        code = sent.code
-        inviter = sent.inviter
-
     # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
-    is_code_sent = options.line not in (None, "-")
+    is_beside_invitation = options.line not in (None, "-")
     confirmation = JoinConfirmation(
-        agent, screen, code=code, is_code_sent=is_code_sent, inviter=inviter, yes=options.yes
+        agent,
+        screen,
+        code=options.code,
+        is_beside_invitation=is_beside_invitation,
+        sent=sent,
+        yes=options.yes,
     )
     waits = not (options.no_wait or agent.is_air_gapped)
     if confirmation.run(_MAX_WAIT_SECONDS if waits else 0):

@@ -2,10 +2,10 @@
 """The part of ``join`` that uses an invitation in an agent that already trusts an organization.
 
 Such an invitation gives the coordinator's new address, enrolls the keys again, or lets the owner replace a
-signing key whose passphrase is lost. ``join_command`` calls the functions here in this order:
+signing key whose passphrase is lost. ``join_command`` normally calls the functions here in this order:
 
 1. ``open_agent_at`` connects to the invitation's server. The settings still name the *saved* server.
-2. ``needs_to_enroll`` decides whether the agent must send its public keys again.
+2. ``needs_to_enroll`` decides whether ``join_command`` must send the agent's public keys again.
 3. ``check_new_server`` and ``update_replica`` check that the server has the organization's log.
 4. ``replace_lost_key`` enrolls a new signing key, if that is what the invitation is for.
 5. ``save_settings`` saves the server, and the location of any new key.
@@ -40,7 +40,10 @@ example, Alice replaces her key A three times, and the administrators add only B
     She enrolls B.  A     B (pending)
     B is listed.    A     B (taken over)
     She enrolls C.  B     C (pending)
-    She enrolls D.  B     D (pending)      She must first agree to forget C.
+    She enrolls D.  B     D (pending)      She is warned that C will be forgotten.
+
+If ``next_key`` cannot be read, as on an unplugged token, its state is unknown. A replacement then treats it
+as pending, so the user is warned before it is forgotten.
 
 The *agent key* is separate from both. It identifies the agent to the coordinator, and is not replaced here.
 """
@@ -93,7 +96,9 @@ def check_new_server(agent: Agent) -> None:
             raise _no_log_error(agent)
 
         if state is not None and not has_checkpoint(served, state.checkpoint):
-            agent.read_unconfirmed()  # With an honest server, this fails and says how the logs differ.
+            # The server is refused either way. An ordinary update comes first only for its better error: an
+            # honest server that has lost entries makes it fail with a message about how the logs differ.
+            agent.read_unconfirmed()
             raise _no_log_error(agent)
 
 
@@ -163,23 +168,19 @@ def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
     """Return the signing key and the agent key if the administrators still have to add either of them."""
     settings = agent.settings
 
-    # A replacement is pending.
+    # A replacement is pending. If that key cannot be read, there is no fingerprint to report for it.
     new = find_key(settings.next_key) if settings.next_key else None
     if new is not None and new not in keyring_of(agent.state.policy).keys_of(settings.name):
         return new, Key.of(agent.agent_key.public)
 
-    # Otherwise, only a signer who is new to the policy has keys to add. An auditor has no signing key.
+    # Otherwise, only a signer whose agent key is not listed has keys to add. An auditor has no signing key.
     if settings.key is None or is_listed(agent):
         return None
     return own_keys(agent)
 
 
 def find_pending_key_source(agent: Agent) -> str | None:
-    """Return ``next_key`` if it is pending, or None if it is absent or has taken over.
-
-    A key that cannot be read, such as one on an unplugged token, counts as pending. The caller then asks the
-    user before it forgets that key.
-    """
+    """Return ``next_key`` if it is pending or cannot be read, or None if it is absent or has taken over."""
     source = agent.settings.next_key
     listed = keyring_of(agent.state.policy).keys_of(agent.settings.name)
     if source is None or find_key(source) in listed:
@@ -198,8 +199,8 @@ def replace_lost_key(
 ) -> None:
     """Enroll a new signing key with the same agent key, and make it the pending ``next_key``.
 
-    This changes only ``agent.settings``, which the caller saves. The new key's file is named after the
-    invitation, so that an interrupted run finds the same key again.
+    The caller saves the changed ``agent.settings``. The new key's file is named after the invitation, so that
+    an interrupted run finds the same key again.
     """
     from quorumseal.rpc.grpc_client import fetch_needs_signing_key
 
@@ -213,7 +214,7 @@ def replace_lost_key(
 
     screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
 
-    # 2. Ask before forgetting a pending key. Anyone with a copy of the log can forge an invitation, which
+    # 2. Warn before forgetting a pending key. Anyone with a copy of the log can forge an invitation, which
     # must not silently undo a key rotation.
     pending = find_pending_key_source(agent)
     new_source = choice.source or str(file)
@@ -222,14 +223,15 @@ def replace_lost_key(
         if not yes and not is_confirmed("replace that key"):
             raise declined()
 
-    # 3. Create or unlock the new key, and enroll it. If the coordinator refuses, the new files are deleted.
+    # 3. Create or unlock the new key, and enroll it. If the coordinator refuses, any new files that match
+    # the two patterns are deleted. They are the key's file and that of its post-quantum second key.
     with undoing_refused_enrollment(agent.home, invitation, f"{file.name} *.second.key"):
         choice = replace(choice, passphrase_file=settings.passphrase_file)
         chosen = choose_key(choice, file, screen, yes=yes)
         new_key = chosen.made or unlock_key(chosen.source, settings.passphrase_file)
         enroll(agent, invitation, new_key)
 
-    # 4. Keep the key that the agent uses now as ``key``, as in the module's example.
+    # 4. The former ``next_key`` becomes ``key`` if it has taken over, as in the module's example.
     has_taken_over = settings.next_key is not None and pending is None
     current = settings.next_key if has_taken_over else settings.key
     agent.settings = replace(settings, key=current, next_key=chosen.source)
