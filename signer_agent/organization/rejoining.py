@@ -16,7 +16,7 @@ files. An ordinary update of the replica proves nothing about a server, which on
 own checkpoint. A new server must therefore serve the whole log itself (ADR 74). Until it has, nothing may
 call ``Agent.sync``, which sends the outbox. The server gets only:
 
-* Tokens, which work at no other server.
+* The authentication tokens of the agent's calls, which work at no other server.
 * The replica's last checkpoint, from which a genuine coordinator learns that it has lost entries.
 * The public keys of an agent that the policy does not list, because it must enroll before it can read.
 
@@ -156,8 +156,11 @@ def is_listed(agent: Agent) -> bool:
 def needs_to_enroll(agent: Agent) -> bool:
     """Return whether an agent that has joined before must use its new invitation to enroll again.
 
-    The replica may be older than the policy that lists this agent, so the log is read first. Enrolling would
-    fail with an invitation to a new log, which only provides the coordinator's address.
+    The replica may be older than the policy that lists this agent, so the log is read first. That is safe
+    before ``check_new_server``, because it verifies each entry and sends no statement.
+
+    A listed agent does not enroll. The operator also invites existing members when the coordinator starts a
+    new log, and such an invitation only provides the address, so enrolling with it would fail.
     """
     with suppress(QuorumsealError):  # The coordinator refuses an agent that it does not know.
         agent.read_unconfirmed()
@@ -168,7 +171,7 @@ def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
     """Return the signing key and the agent key if the administrators still have to add either of them."""
     settings = agent.settings
 
-    # A replacement is pending. If that key cannot be read, there is no fingerprint to report for it.
+    # First look for a pending replacement. A key that cannot be read has no fingerprint to report.
     new = find_key(settings.next_key) if settings.next_key else None
     if new is not None and new not in keyring_of(agent.state.policy).keys_of(settings.name):
         return new, Key.of(agent.agent_key.public)
@@ -209,6 +212,7 @@ def replace_lost_key(
 
     # 1. Fail before the prompts if the invitation is used or has expired. The call's answer does not matter.
     # If the file exists, an interrupted run may have used the invitation, and must be able to continue.
+    # An air-gapped agent cannot call the coordinator.
     if not (agent.is_air_gapped or os.path.lexists(file)):
         fetch_needs_signing_key(invitation, agent.server.certificate)
 
