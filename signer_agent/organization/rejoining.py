@@ -88,8 +88,8 @@ def check_new_server(agent: Agent) -> None:
     if not agent.has_unsaved_server:
         return
 
-    # The replica's state is read before the download. Afterward, another process could have extended the
-    # replica beyond an honest server's answer.
+    # The replica's state is read before the download. If it were read afterward, another process could have
+    # extended the replica beyond an honest server's answer.
     state = agent.refresh()
     with _explaining_refusal(agent), reading_whole_log(agent) as served:
         if served.state is None:
@@ -168,7 +168,7 @@ def needs_to_enroll(agent: Agent) -> bool:
 
 
 def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
-    """Return the signing key and the agent key if the administrators still have to add either of them."""
+    """Return the signing key and the agent key if a replacement is pending, or the agent is not listed."""
     settings = agent.settings
 
     # First look for a pending replacement. A key that cannot be read has no fingerprint to report.
