@@ -5,4 +5,4 @@ The version is not read with ``importlib.metadata``, because that module imports
 that open a signing key must not load archive parsers.
 """
 
-VERSION = "1.0.0rc13"
+VERSION = "1.0.0rc14"

@@ -15,7 +15,7 @@ import (
 
 // programVersion is shown in the help. There is no option that prints only the version, because only a
 // successful verification may exit with 0.
-const programVersion = "1.0.0rc13"
+const programVersion = "1.0.0rc14"
 
 const help = "quorumseal-verify " + programVersion + `
 
