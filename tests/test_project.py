@@ -176,13 +176,30 @@ def test_every_test_path_that_a_document_cites_exists() -> None:
     assert {(page, path) for page, path in cited if ROOT / path not in existing} == set()
 
 
-@pytest.mark.parametrize("name", sorted(path.name for path in ROOT.glob("quorumseal/rules/[!_]*.py")))
-def test_a_module_of_rules_has_a_matching_test_file_or_its_docstring_names_existing_ones(name: str) -> None:
-    docstring = ast.get_docstring(ast.parse((ROOT / "quorumseal/rules" / name).read_bytes())) or ""
+TEST_DIRECTORIES = {
+    "quorumseal/rules": "tests/rules",
+    "signer_agent/releases": "tests/signer_agent/releases",
+    "signer_agent/review": "tests/signer_agent/releases",
+}
+"""The packages whose tests are partly organized by story, each with the directory of its tests."""
+
+
+@pytest.mark.parametrize(
+    ("package", "name"),
+    [
+        (package, path.name)
+        for package in TEST_DIRECTORIES
+        for path in sorted(ROOT.glob(f"{package}/[!_]*.py"))
+    ],
+)
+def test_a_module_has_a_matching_test_file_or_its_docstring_names_existing_ones(
+    package: str, name: str
+) -> None:
+    docstring = ast.get_docstring(ast.parse((ROOT / package / name).read_bytes())) or ""
     named = TEST_PATH.findall(docstring)
 
     assert [path for path in named if not (ROOT / path).is_file()] == []
-    assert named or (ROOT / f"tests/rules/test_{name}").is_file()
+    assert named or (ROOT / TEST_DIRECTORIES[package] / f"test_{name}").is_file()
 
 
 def test_each_limitation_gives_advice() -> None:

@@ -10,4 +10,7 @@ report includes ``late_objections`` and ``policy_cautions``. ``stop_reminder`` d
 about an unconfirmed stop.
 
 The screens themselves are drawn by ``quorumseal.terminal``.
+
+A module's tests are in the file of the same name in ``tests/signer_agent/releases``, unless its docstring
+names others.
 """

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Collects the duties that follow from the log, and from what this agent knows apart from it."""
+"""Collects the duties that follow from the log, and from what this agent knows apart from it.
+
+This module's main tests are in ``tests/signer_agent/releases/test_interruptions.py`` and
+``tests/signer_agent/releases/test_ratification.py``.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime

@@ -3,6 +3,8 @@
 
 Each duty has its own review and confirmation, and the signing key is unlocked once. A thief could add a
 request in the hope of one more "yes", so a queue covers only the requests that existed at its start.
+
+This module's tests are in ``tests/signer_agent/releases/test_queues.py``.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence

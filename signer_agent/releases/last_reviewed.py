@@ -6,6 +6,8 @@ version. The signer would then approve something that they have never seen, beca
 and no contents. The *request* is remembered until the signer decides, so that ``approve --yes`` signs no
 other. Every set of *files* that the signer has seen is remembered until they confirm one at a prompt. If a
 review or a rejection replaced that record, an attacker could erase it by showing a decoy.
+
+This module's tests are in ``tests/signer_agent/releases/test_swapped_files.py``.
 """
 
 from contextlib import suppress

@@ -10,6 +10,9 @@ Two questions decide this:
 
 1. Was a release of the version approved before the objection was logged? See ``list_earlier_releases``.
 2. Is that release still standing, or has something else ended it? See ``find_unstopped_release``.
+
+This module's main tests are in ``tests/signer_agent/releases/test_ineffective_stops.py`` and
+``tests/ci/test_hostile_stops.py``.
 """
 
 from collections.abc import Iterable, Iterator

@@ -4,6 +4,9 @@
 A stop is confirmed by the agents that the *new* policy lists. A publisher, signing host, or witness that the
 policy removes is not among them, so a coordinator could hide the policy from it, and it would keep working.
 For example, a removed publisher still has its registry token. Only a person can close that gap.
+
+This module's main tests are in ``tests/signer_agent/releases/test_confirmations.py`` and
+``tests/signer_agent/releases/test_hidden_stops.py``.
 """
 
 from collections.abc import Iterator, Sequence

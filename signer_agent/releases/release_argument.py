@@ -2,6 +2,9 @@
 """Parses the ``PRODUCT@VERSION`` and ``--request`` arguments, and selects the request that they refer to.
 
 If the arguments match several requests, the command fails instead of guessing which one to sign.
+
+This module's main tests are in ``tests/signer_agent/releases/test_refused_arguments.py``,
+``tests/signer_agent/releases/test_show_by_hash.py``, and ``tests/ci/test_hostile_escalations.py``.
 """
 
 import re

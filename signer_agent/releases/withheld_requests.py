@@ -3,6 +3,8 @@
 
 The coordinator can show a signer a decoy, and log their real request once the decoy has ended. A veto is
 immune, because it names the version. Any other objection ends only one request.
+
+This module's tests are in ``tests/signer_agent/releases/test_veto.py``.
 """
 
 from quorumseal.errors import UserFacingError

@@ -12,4 +12,7 @@ be the newest one.
 ``approval`` asks for confirmation, and then signs an approval that records exactly the findings that the
 signer saw. ``objections`` signs vetoes, rejections, and cancellations, which need no review, and
 ``objection_prompt`` explains their effects.
+
+A module's tests are in the file of the same name in ``tests/signer_agent/releases``, unless its docstring
+names others.
 """

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps a temporary page where a browser can read it, and starts the browser."""
+"""Keeps a temporary page where a browser can read it, and starts the browser.
+
+This module's main tests are in ``tests/signer_agent/releases/test_temporary_page.py`` and
+``tests/signer_agent/releases/test_review_page.py``.
+"""
 
 import os
 import subprocess

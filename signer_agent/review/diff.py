@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Shows the diff between the local copies of a release's files and the files of the previous release."""
+"""Shows the diff between the local copies of a release's files and the files of the previous release.
+
+This module's main tests are in ``tests/signer_agent/releases/test_own_checks.py`` and
+``tests/signer_agent/inspection/test_review.py``.
+"""
 
 import os
 import sys

@@ -4,6 +4,9 @@
 Such a request looks like a formality. An attacker could get a release approved with stolen or planted keys,
 and then have the honest signers approve it "again". A signer is therefore warned unless their own key has
 signed for these files. Names prove nothing, because administrators can list their own keys under any name.
+
+This module's main tests are in ``tests/signer_agent/releases/test_approving_again.py`` and
+``tests/signer_agent/releases/test_interruptions.py``.
 """
 
 from collections.abc import Iterator

@@ -3,6 +3,9 @@
 
 A layer is named by its digest, and is hashed again on every use, so it is downloaded only once. Whatever
 stays unavailable becomes a finding, because an attacker must gain nothing by withholding a layer.
+
+This module's main tests are in ``tests/oci/test_image_review.py`` and
+``tests/signer_agent/releases/test_image_baseline.py``.
 """
 
 import hashlib

@@ -5,6 +5,10 @@ An objection needs no files and no review, so nothing can keep a signer from obj
 
 Both commands either sign something new, or fail. They never report an earlier statement as their own success,
 because it may be a thief's, or weaker, or about a decoy. ``wait --confirmed`` checks earlier statements.
+
+This module's main tests are in ``tests/signer_agent/releases/test_veto.py``,
+``tests/signer_agent/releases/test_hidden_stops.py``, and
+``tests/signer_agent/releases/test_stop_attacks.py``.
 """
 
 from collections.abc import Sequence

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Saves the files of a release and of the previous release, so that another tool can compare them."""
+"""Saves the files of a release and of the previous release, so that another tool can compare them.
+
+This module's tests are in ``tests/signer_agent/inspection/test_review.py``.
+"""
 
 import shutil
 from collections.abc import Sequence

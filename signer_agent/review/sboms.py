@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Refuses malformed SBOMs, and names an SBOM after its format. The files are parsed in a child process."""
+"""Refuses malformed SBOMs, and names an SBOM after its format. The files are parsed in a child process.
+
+This module's tests are in ``tests/signer_agent/releases/test_sbom_requests.py``.
+"""
 
 import json
 import os
