@@ -125,7 +125,8 @@ def test_a_repeated_rejection_is_one_rejection_on_every_screen(people: CliOrg) -
     for _ in range(2):
         screen = people.run("bob", VETO).text
         assert "✓ You rejected widget 1.0. · Not confirmed yet:" in screen
-        assert screen.count("eto") == screen.count("cannot veto") + 1, "only one line states the veto"
+        referrals = screen.count("cannot veto") + screen.count("ask carol or dan to veto it")
+        assert screen.count("eto") == referrals + 1, "only one line states the veto"
 
     for command in "list", "show widget@1.0", f"review widget@1.0 {ARTIFACT}":
         assert "veto" not in people.run("alice", command).text
