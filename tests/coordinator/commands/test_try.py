@@ -104,6 +104,10 @@ def test_without_a_terminal_or_other_programs_the_demo_releases_a_file_and_can_b
         (file,) = temporary.glob(f"*/{name}")
         assert str(file) in story
         assert content in file.read_text()
+
+    # A name that needs quotes is not repeated in a hint.
+    assert verify.startswith("verify FILE ")
+    verify = verify.replace("FILE", f"'{team.computer('you')}/my tool-2.1.zip'", 1)
     assert "is my-tool 2.1" in team.run("elsewhere", verify).text
     team.run("elsewhere", verify.removesuffix("--allow-demo"), exit_code=3)
     check_openssl_is_used_without_gpgv(next(temporary.glob("*/download/*.signatures")), team, monkeypatch)

@@ -100,7 +100,11 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         assert "retired" in team.run("alice", "show widget@2", exit_code=None).text
         revoke(team, "3")
         team.release("2")
-        team.release("5")
+
+        # Version 2 was approved again after 3 and 4, so it is a doubtful baseline.
+        team.run("alice", "request widget@5 widget-5.tar.gz --yes --accept-warnings unclear-order")
+        for name in "bob", "carol":
+            team.run(name, "approve widget@5 --yes --accept-warnings unclear-order")
         team.publish("widget@2")
         assert verdicts(team, "1 2 3 5") == ["release.revoked", None, "release.unlisted", None]
         assert (

@@ -219,10 +219,10 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
 def test_a_garbage_collection_needs_no_repair_in_the_registry(
     team: ProcessOrg, host: str, tmp_path: Path
 ) -> None:
-    def release(version: str) -> None:
-        team.run("alice", f"request widget@{version} --image {staged} --yes")
+    def release(version: str, options: str = "") -> None:
+        team.run("alice", f"request widget@{version} --image {staged} --yes {options}")
         for name in "bob", "carol":
-            team.run(name, f"approve widget@{version} --yes")
+            team.run(name, f"approve widget@{version} --yes {options}")
 
     def collect_garbage() -> None:
         check(
@@ -256,7 +256,7 @@ def test_a_garbage_collection_needs_no_repair_in_the_registry(
     assert verify("1.0").exit == 0
 
     collect_garbage()
-    release("1.1")
+    release("1.1", "--accept-warnings other-version")  # This is the same image again.
     wait_for(team, "Delivered", number=2)
     assert verify("1.1").exit == 0
 

@@ -170,7 +170,8 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     assert stopped.code == "review.warnings"
     assert team.states("1.0") == {"1.0": "needs-publish"}
     assert "Under the current policy" in stopped.text
-    org.run("bob", stopped.err.splitlines()[-1].strip().removeprefix("quorumseal "))
+    suggested_option = stopped.err.splitlines()[-1].strip()
+    org.run("bob", f"publish widget@1.0 --yes {suggested_option}")
     eventually(lambda: team.states("1.0") == {"1.0": "delivered"})
 
 
