@@ -156,10 +156,11 @@ def start_new_log_without_carol(server: SystemdServer, publisher: SystemdServer,
     with_status = f"set +e +o pipefail; cd ~/restore; {find_suggestion(waiting, 'status.json --new-log')}"
     missing = server.run(with_status, exit_code=2)
     assert "does not exist" in " ".join(missing.split())
+    assert "omit that file and add --no-status" in " ".join(missing.split())
     server.run("echo '<html>Not found</html>' >~/restore/status.json")
     assert "is not a status file" in " ".join(server.run(with_status, exit_code=3).split())
 
-    proposed = server.run(find_suggestion(missing, "--new-log --no-status"))
+    proposed = server.run(find_suggestion(waiting, "--new-log --no-status"))
     assert "Save the keys and settings again" in proposed
     assert re.search(r"log-\S+\.key", server.run(block(BACKUP, ">~/saved-keys/keys.tar")))
     server.run(find_suggestion(proposed, "start quorumseal-coordinator"))
