@@ -37,9 +37,13 @@ def test_a_windows_user_requests_approves_fetches_and_verifies(org: ProcessOrg) 
     assert org.state("1.0") == "approved"
     fetched = org.run("bob", "fetch widget@1.0 --to 'my releases'")
     assert fetched.out.startswith('✓ Downloaded and verified "my releases\\widget@1.0.quorumseal.json"')
+    assert fetched.out.strip().endswith("--bundle FILE --status FILE")  # These paths would need quotes.
 
-    # The suggested command works when it is pasted into cmd.
+    # A path in the agent's home stays in the suggested command, which works when it is pasted into cmd.
+    shutil.copytree(org.computer("bob") / ".quorumseal", org.computer("bob") / "my home")
+    fetched = org.run("bob", "fetch widget@1.0 --to releases --home 'my home'")
     command = fetched.out[fetched.out.index("quorumseal verify") :].strip()
+    assert 'my home\\agent-trust.json"' in command
     pasted = f'import os, sys; sys.exit(os.system(sys.executable + " -P -m " + {command!r}))'
     assert org.finish(org.spawn_python("bob", "-c", pasted)).out.startswith("✓")
 
