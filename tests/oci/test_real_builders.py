@@ -83,6 +83,7 @@ CASES = {
     "jib-busybox-java": (jib, "busybox", DOCKER_GZIP),
     "jib-empty-java": (jib, "empty", DOCKER_GZIP),
 }
+REPRODUCIBLE_BUILDERS = (jib, ko)
 LAZY_BUILDERS = {
     "estargz": buildkit(write_go_application, "oci-mediatypes=true,compression=estargz"),
     "zstd-chunked": buildah(
@@ -102,11 +103,12 @@ class Pipeline:
     def image(self, version: str) -> str:
         return f"{self.host}/staging/widget:{version}"
 
-    def request(self, version: str, builder: Builder, base: str, edition: int) -> None:
+    def request(self, version: str, builder: Builder, base: str, edition: int, options: str = "") -> None:
         """Build an image without any cache from an earlier build, and request its release."""
+        image = self.image(version)
         with TemporaryDirectory(dir=self.directory) as scratch:
-            builder(Build(Path(scratch), base, edition, self.image(version)))
-        self.team.run("alice", f"request widget@{version} --image {self.image(version)} --no-approve --yes")
+            builder(Build(Path(scratch), base, edition, image))
+        self.team.run("alice", f"request widget@{version} --image {image} --no-approve --yes {options}")
 
     def review(self, version: str) -> Any:
         return self.team.run("bob", f"review widget@{version} --diff --json").json
@@ -199,7 +201,7 @@ def pipeline(team: ProcessOrg, tmp_path: Path) -> Iterator[Pipeline]:
 
 
 @pytest.mark.parametrize(("builder", "base_name", "layer_type"), CASES.values(), ids=list(CASES))
-def test_the_review_of_a_real_image_lists_what_umoci_unpacks_and_a_rebuild_needs_only_yes(
+def test_the_review_of_a_real_image_lists_what_umoci_unpacks_and_a_rebuild_has_no_false_alarm(
     pipeline: Pipeline, base_layouts: Path, builder: Builder, base_name: str, layer_type: str
 ) -> None:
     base = push_base(base_name, pipeline.host, base_layouts)
@@ -208,9 +210,13 @@ def test_the_review_of_a_real_image_lists_what_umoci_unpacks_and_a_rebuild_needs
     assert pipeline.fetch_layers("1.0")[-1]["mediaType"] == layer_type
     pipeline.release("1.0")
 
-    pipeline.request("1.1", builder, base, edition=1)
+    # A reproducible builder makes the image of version 1.0 again, which rightly causes one warning.
+    is_identical = builder in REPRODUCIBLE_BUILDERS
+    accept = "--accept-warnings other-version --reason Checked." if is_identical else ""
+    pipeline.request("1.1", builder, base, edition=1, options=accept)
     pipeline.check_review("1.1", first)
-    pipeline.team.run("bob", "approve widget@1.1 --yes")
+    assert list_warning_codes(pipeline.review("1.1")) == (["other-version"] if is_identical else [])
+    pipeline.team.run("bob", f"approve widget@1.1 --yes {accept}")
 
     # Version 1.1 lacks Alice's approval, so version 1.0 is still the baseline.
     pipeline.request("1.2", builder, base, edition=2)
