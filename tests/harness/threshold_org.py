@@ -123,13 +123,13 @@ class ThresholdOrg:
         """Return the only file of ``PRODUCT@VERSION``, as the method ``release`` writes it."""
         return self.team.computer("alice") / f"{release.replace('@', '-')}.tar.gz"
 
-    def release(self, release: str, approvers: str = "bob carol") -> None:
+    def release(self, release: str, approvers: str = "bob carol", *, options: str = "") -> None:
         """Have alice request ``PRODUCT@VERSION`` with one file, and have the approvers approve it."""
         file = self.file_of(release)
         file.write_bytes(widget_archive(f"{release}\n"))
-        self.team.run("alice", f"request {release} {file} --yes")
+        self.team.run("alice", f"request {release} {file} --yes {options}")
         for name in approvers.split():
-            self.team.run(name, f"approve {release} {file} --yes")
+            self.team.run(name, f"approve {release} {file} --yes {options}")
 
     def wait_for_notice(self, release: str, notice: str) -> None:
         """Wait until ``fetch`` explains a release's missing signatures with this text."""

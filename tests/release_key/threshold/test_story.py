@@ -188,9 +188,11 @@ def test_the_public_key_stays_the_same_through_staff_changes_outages_an_emergenc
 
     # A new log needs nothing from the holders.
     acme.change_policy("policy edit --new-log")
-    for release, public in ("widget@2.0", key), ("gadget@1.0", gadget_key):
-        acme.release(release, "bob dave")
-        acme.check_signed(release, public)
+    # The baseline is 1.5, which was ratified after the release of 1.6.
+    acme.release("widget@2.0", "bob dave", options="--accept-warnings unclear-order --reason Compared.")
+    acme.check_signed("widget@2.0", key)
+    acme.release("gadget@1.0", "bob dave")
+    acme.check_signed("gadget@1.0", gadget_key)
 
     for version in "1.0", "1.1", "1.2", "1.3", "1.4", "1.5":
         acme.check_signed(f"widget@{version}", key)

@@ -111,8 +111,8 @@ def test_a_replaced_server_delivers_sends_email_and_keeps_a_revocation(
             (team.computer(REPLACEMENT) / DIRECTORY / "status.json").write_text("An earlier copy.")
             missing = paste(team, REPLACEMENT, command, exit_code=2)
             assert "status.json does not exist" in missing.text
-            command = find_suggestion(missing, "--no-status")
-            assert command == find_suggestion(waiting, "--no-status")
+            assert "omit that file and add --no-status" in missing.text
+            command = find_suggestion(waiting, "--no-status")
         proposed = paste(team, REPLACEMENT, command)
         assert "Save the keys and settings again" in proposed.text
 
